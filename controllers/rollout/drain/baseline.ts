@@ -38,6 +38,8 @@ export function takeBaseline(cluster: ClusterPods, names: Iterable<string>): Tra
       name: first.workload,
       apiVersion: first.apiVersion,
       revision: first.revision,
+      wanted: cluster.desired.get(first.workload)?.replicas ??
+        cluster.replicas.get(first.workload)?.length ?? 0,
       pin: pins.get(first.workload) ?? Pin.NONE,
       isReplicated: ready.length > 1,
       isSpread: countNodes(ready) > 1,

@@ -45,11 +45,10 @@ import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kub
 import { type DrainFacts, type DrainPlan, planDrains } from "./cluster_plan.ts";
 import { evictPods, type Refusal } from "./evictions.ts";
 import { type DrainRequest, isInPlace, type RolloutNodes } from "./facts.ts";
-import { type FindObject, type ListObjects, readScale } from "./desired_replicas.ts";
 import { type ClusterPods, readClusterPods } from "./replicas.ts";
 import { listRequests, readRolloutNodes, REQUEST_SOURCES } from "./requests.ts";
 import { hasSameKeys } from "./rollout_workloads.ts";
-import { mayHaveShrunk } from "./tracking.ts";
+import { withScales } from "./scales.ts";
 import { isBlocked } from "./decision.ts";
 
 /** The external dependencies of this controller. */
@@ -127,25 +126,6 @@ export function withRefusals(
     ],
   }));
   return { ...spec, drains };
-}
-
-/** Lists the pods, and asks the remaining controllers of those that are missing. */
-export async function readPodsFor(
-  stored: ClusterDrainStatusSpec | undefined,
-  list: ListObjects,
-  find: FindObject,
-): Promise<ClusterPods> {
-  const cluster = await readClusterPods(list);
-  const desired = new Map(cluster.desired);
-  for (const record of stored?.rollouts.flatMap(({ workloads }) => workloads) ?? []) {
-    const pods = cluster.replicas.get(record.name) ?? [];
-    if (desired.has(record.name) || !mayHaveShrunk({ record, pods })) continue;
-    const scale = await readScale(find, record);
-    // A controller that is not found counts as deleted only once its pods are gone too.
-    const replicas = scale === "deleted" && pods.length === 0 ? 0 : scale;
-    if (typeof replicas === "number") desired.set(record.name, { replicas, minReadyMs: 0 });
-  }
-  return { ...cluster, desired };
 }
 
 function isWaiting({ stage }: DrainRequest): boolean {
@@ -232,11 +212,8 @@ async function tryReadPods(
 ): Promise<ClusterPods | string> {
   if (target === undefined) return "the cluster has no Kubernetes API";
   try {
-    return await readPodsFor(
-      stored,
-      (path) => kubernetes.list(target, path, { signal }),
-      (path) => kubernetes.find(target, path, { signal }),
-    );
+    const cluster = await readClusterPods((path) => kubernetes.list(target, path, { signal }));
+    return await withScales(cluster, (path) => kubernetes.find(target, path, { signal }), stored);
   } catch (error) {
     if (codeOf(error) === undefined || signal.aborted) throw error;
     return formatError(error);

@@ -246,7 +246,7 @@ function decideNodes(
     };
     const records = pass.records.getOrInsertComputed(
       rollout,
-      () => updateWorkloads({ ...sources, takesNodesDown: !isInPlace(request) }, context),
+      () => updateWorkloads(sources, context),
     );
     const workloads = [...records.values()].map((record) => ({
       record,

@@ -16,10 +16,10 @@ export function findLastOfDegraded(
   { record, pods }: Workload,
   context: Pick<RolloutContext, "cluster" | "nowMs">,
 ): Replica | undefined {
-  const { cluster: { desired, nodes }, nowMs } = context;
+  const { cluster: { nodes }, nowMs } = context;
   const [last, second] = pods.filter((pod) => pod.isReady && !isCrashLooping(pod, context));
-  const wanted = desired.get(record.name)?.replicas ?? pods.length;
-  if (record.isReplicated || !last || second || wanted < 2 || nodes.length < 2) return undefined;
+  if (record.isReplicated || record.wanted < 2 || nodes.length < 2) return undefined;
+  if (last === undefined || second !== undefined) return undefined;
   const others = pods.filter((pod) => pod !== last);
   if (record.pin !== Pin.NONE && others.some(({ node }) => node === last.node)) return undefined;
   const isStandby = (

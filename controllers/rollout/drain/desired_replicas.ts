@@ -2,23 +2,12 @@
 
 /** Reads from the controllers of pods how many replicas they want. @module */
 
-import {
-  asText,
-  asTree,
-  asTrees,
-  readLabels,
-  type Tree,
-  valueAt,
-} from "../../../adapters/kubernetes/objects.ts";
+import { asText, asTree, readLabels, type Tree } from "../../../adapters/kubernetes/objects.ts";
 import { type PlacementPod, workloadOf } from "../../../adapters/kubernetes/placement_objects.ts";
 import { codeOf } from "../../../lib/base/errors.ts";
-import type { TrackedWorkload } from "../../../proto/gen/batuta/drain_pb.ts";
 
 /** Returns the objects of a collection. */
 export type ListObjects = (path: string) => Promise<readonly Tree[]>;
-
-/** Returns the object at a path; absent if it does not exist. */
-export type FindObject = (path: string) => Promise<Tree | undefined>;
 
 /** What the controller of a workload asks for. */
 export interface Desired {
@@ -54,28 +43,4 @@ export async function readDesired(
     }
   }
   return desired;
-}
-
-/** Asks the scale subresource of any controller. One that has none says nothing. */
-export async function readScale(
-  find: FindObject,
-  { name: workload, apiVersion }: Pick<TrackedWorkload, "name" | "apiVersion">,
-): Promise<number | "deleted" | "unknown"> {
-  const [kind, namespace = "", name = ""] = workload.split(/[ /]/);
-  const group = apiVersion === "v1" ? "/api/v1" : `/apis/${apiVersion || "apps/v1"}`;
-  try {
-    const resources = asTrees((await find(group))?.resources);
-    const plural = resources.find((each) => each.kind === kind && !asText(each.name).includes("/"))
-      ?.name;
-    if (plural === undefined) return "deleted";
-    const hasScale = resources.some((each) => each.name === `${plural}/scale`);
-    const path = `${group}/namespaces/${namespace}/${plural}/${encodeURIComponent(name)}`;
-    const object = await find(hasScale ? `${path}/scale` : path);
-    if (object === undefined) return "deleted";
-    // A Scale leaves out a count of 0.
-    return hasScale ? Number(valueAt(object, "spec", "replicas") ?? 0) : "unknown";
-  } catch (error) {
-    if (codeOf(error) === undefined || codeOf(error) === "cancelled") throw error;
-    return "unknown";
-  }
 }

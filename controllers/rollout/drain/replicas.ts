@@ -67,7 +67,7 @@ export interface ClusterPods extends Placement {
 }
 
 /** A pod that became ready later than this after its start has recovered from a failure, in ms. */
-export const MAX_START_MS = 10 * 60_000;
+const MAX_START_MS = 10 * 60_000;
 
 const MAX_ERROR_LENGTH = 240;
 

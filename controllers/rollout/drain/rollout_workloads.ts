@@ -16,8 +16,6 @@ export interface WorkloadSources {
   readonly exempt: readonly string[];
   /** The nodes that are cordoned for a reboot. They count as room. */
   readonly rebooting: ReadonlySet<string>;
-  /** The operation takes its nodes down. */
-  readonly takesNodesDown: boolean;
 }
 
 /** Whether both belong to the same rollout. */
@@ -30,7 +28,7 @@ export function hasSameKeys(
 
 /** The present records by name. New and redeployed workloads are added once they are ready. */
 export function updateWorkloads(
-  { stored, evicting, exempt, rebooting, takesNodesDown }: WorkloadSources,
+  { stored, evicting, exempt, rebooting }: WorkloadSources,
   context: RolloutContext,
 ): Map<string, TrackedWorkload> {
   const { cluster } = context;
@@ -48,10 +46,9 @@ export function updateWorkloads(
     pods.map((pod) => isCrashLooping(pod, context) ? { ...pod, isReady: true } : pod),
   ]));
   for (const fresh of takeBaseline({ ...cluster, nodes, replicas }, replicas.keys())) {
-    const isMoving = takesNodesDown && isBeingMoved(fresh.name, stored);
-    const { pin, isReplicated, isSpread, expectedReady } = records.get(fresh.name) ??
-      withReplicaCount(fresh, isMoving, context);
-    records.set(fresh.name, { ...fresh, pin, isReplicated, isSpread, expectedReady });
+    const { pin, isReplicated, isSpread, expectedReady, wanted } = records.get(fresh.name) ??
+      withReplicaCount(fresh, context);
+    records.set(fresh.name, { ...fresh, pin, isReplicated, isSpread, expectedReady, wanted });
   }
   const tracked = records.values().filter(({ name }) => !isExempt(name, exempt)).map(
     (before): TrackedWorkload => {
@@ -74,19 +71,9 @@ export function updateWorkloads(
   return new Map(ordered.map((record) => [record.name, record]));
 }
 
-/** Whether another rollout has evicted one of several replicas, and waits for the replacement. */
-function isBeingMoved(name: string, stored: readonly RolloutWorkloads[]): boolean {
-  return stored.some(({ workloads }) =>
-    workloads.some((record) =>
-      record.name === name && record.isReplicated && record.expectedReady > 0 && !record.failure
-    )
-  );
-}
-
 /** The patch of another machine may have broken a replica before this rollout's first drain. */
 function withReplicaCount(
   record: TrackedWorkload,
-  isMoving: boolean,
   context: RolloutContext,
 ): TrackedWorkload {
   const pods = context.cluster.replicas.get(record.name) ?? [];
@@ -99,7 +86,7 @@ function withReplicaCount(
   });
   return hasBroken
     ? { ...record, isReplicated: true, isSpread: true }
-    : { ...record, isReplicated: ready > 1 || isMoving };
+    : { ...record, isReplicated: ready > 1 };
 }
 
 /** A second patch that joins an unfinished one must not take a replica that the first had to keep. */

@@ -21,14 +21,7 @@ import type { ReserveRoom } from "./baseline.ts";
 import { findLastOfDegraded } from "./degraded.ts";
 import { type DrainRequest, isInPlace, type RolloutContext, type Workload } from "./facts.ts";
 import { isStateless, type Replica } from "./replicas.ts";
-import {
-  countReady,
-  describeAwaited,
-  findAwaitedPod,
-  hasLostRoom,
-  isOverdue,
-  needsReadyReplica,
-} from "./tracking.ts";
+import { countReady, describeAwaited, findAwaitedPod, hasLostRoom, isOverdue } from "./tracking.ts";
 
 /** The drain of one node. */
 export interface Drain extends Pick<DrainRequest, "node" | "kind" | "changesNetwork"> {
@@ -197,8 +190,11 @@ function keepLastReplica(workload: Workload, drain: Drain, context: RolloutConte
 }
 
 /** Whether the node has the replica that the first rule keeps. */
-function hasLastReplica(workload: Workload, { node }: Drain, context: RolloutContext): boolean {
-  const { record, pods } = workload;
+function hasLastReplica(
+  { record, pods }: Workload,
+  { node }: Drain,
+  context: RolloutContext,
+): boolean {
   const { changed, pending, disrupted } = context;
   const needsUnchangedNode = pending.has(node) && !record.isVerified;
   const isAtStake = (pod: Replica): boolean =>
@@ -206,7 +202,8 @@ function hasLastReplica(workload: Workload, { node }: Drain, context: RolloutCon
   const isSafe = (pod: Replica): boolean =>
     pod.isReady && pod.node !== node && !disrupted.has(pod.node) &&
     !(needsUnchangedNode && changed.has(pod.node));
-  return needsReadyReplica(workload, context) && pods.some(isAtStake) && !pods.some(isSafe);
+  const wantsSeveral = record.isReplicated && Math.max(pods.length, record.wanted) > 1;
+  return wantsSeveral && pods.some(isAtStake) && !pods.some(isSafe);
 }
 
 function listMovable(workload: Workload, drain: Drain): Replica[] {

@@ -196,11 +196,11 @@ property("a workload that has one replica left keeps it, and its fix ends the wa
   if (kept.length === 0 || isFull) return;
   const { cluster } = rollout;
   const app = pick(kept);
-  // Nothing says that an operator's missing pod is wanted.
+  // Without a scale subresource, nothing says that a missing pod is wanted.
   app.fault = pick(
     [
       "missingConfigMap",
-      app.owner && app.kind !== "stateless" ? "missingConfigMap" : "quota",
+      app.owner === "operator" ? "missingConfigMap" : "quota",
     ] as const,
   );
   const [last, ...others] = cluster.pods.filter((pod) => pod.app === app);

@@ -7,10 +7,12 @@ import {
   type NodeDrain,
   NodeDrain_State as State,
 } from "../../../proto/gen/batuta/drain_pb.ts";
-import { readPodsFor, withRefusals } from "./cluster_drain_status.ts";
+import { withRefusals } from "./cluster_drain_status.ts";
 import { planDrains } from "./cluster_plan.ts";
 import { findReplicaWait, needsUncordon } from "./decision.ts";
 import type { DrainRequest, RolloutNodes } from "./facts.ts";
+import { readClusterPods } from "./replicas.ts";
+import { withScales } from "./scales.ts";
 import type { TestCluster, TestNode } from "./testing_cluster.ts";
 
 /** A Kubernetes upgrade differs from a patch only in that it has no canary. */
@@ -96,10 +98,10 @@ export class TestRollout {
     const requests = [...this.#active.keys()].map((node) => this.#requestOf(node));
     const isWaiting = requests.some(({ stage }) => stage !== "changing");
     const pods = isWaiting
-      ? await readPodsFor(
-        stored,
-        (path) => Promise.resolve(cluster.list(path)),
+      ? await withScales(
+        await readClusterPods((path) => Promise.resolve(cluster.list(path))),
         (path) => Promise.resolve(cluster.find(path)),
+        stored,
       )
       : undefined;
     const { spec, evictions } = planDrains({

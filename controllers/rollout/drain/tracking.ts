@@ -14,7 +14,7 @@ import {
 } from "../../safety/timers.ts";
 import { capacityFor, countNodes } from "./baseline.ts";
 import type { RolloutContext, Workload } from "./facts.ts";
-import { MAX_START_MS, type Replica } from "./replicas.ts";
+import type { Replica } from "./replicas.ts";
 
 /** The nodes' allocatable memory varies by less than this between two kernels. */
 const CAPACITY_TOLERANCE = 0.02;
@@ -33,10 +33,16 @@ export function trackWorkload(
   { record, pods }: Workload,
   context: RolloutContext,
 ): TrackedWorkload {
+  const wanted = context.cluster.desired.get(record.name)?.replicas ?? countExpected(record);
   return [trackReplicas, trackAwaitedPod, trackReplacements].reduce(
     (next, track) => ({ ...next, ...track({ record: next, pods }, context) }),
-    record,
+    { ...record, wanted },
   );
+}
+
+/** How many pods a workload must have, unless its controller now asks for fewer. */
+export function countExpected({ wanted, expectedReady, isReplicated }: TrackedWorkload): number {
+  return Math.max(wanted, expectedReady, isReplicated ? 2 : 0);
 }
 
 /** Whether a replica is ready, and has been for long enough to rely on it. */
@@ -97,39 +103,11 @@ export function hasLostRoom(
   return capacityFor(pod, cluster.nodes) < record.capacity * (1 - CAPACITY_TOLERANCE);
 }
 
-/** Whether a workload has had several ready replicas, and has not been scaled down to one. */
-export function needsReadyReplica(
-  { record, pods }: Workload,
-  { cluster }: RolloutContext,
-): boolean {
-  if (!record.isReplicated) return false;
-  if (pods.length > 1 || record.expectedReady > 1) return true;
-  return (cluster.desired.get(record.name)?.replicas ?? Infinity) > 1;
-}
-
 /** Whether a workload has fewer pods than the rule relies on. */
-function lacksPods(workload: Workload, context: RolloutContext): boolean {
-  const { record, pods } = workload;
-  const wantsSeveral = (context.cluster.desired.get(record.name)?.replicas ?? 0) > 1;
-  return pods.length <
-      Math.max(record.expectedReady, record.isReplicated || wantsSeveral ? 2 : 0) ||
-    lacksPodOfOtherNode(workload, context);
-}
-
-/** Whether the desired number of replicas must tell a lost pod from a scale-down. */
-export function mayHaveShrunk(workload: Workload): boolean {
-  const { record, pods } = workload;
-  return pods.length < record.expectedReady || (record.isReplicated && pods.length === 1) ||
-    hasShrunkToOneNode(workload);
-}
-
-function hasShrunkToOneNode({ record, pods }: Workload): boolean {
-  return record.isSpread && countNodes(pods) === 1;
-}
-
-function lacksPodOfOtherNode(workload: Workload, { cluster }: RolloutContext): boolean {
-  const desired = cluster.desired.get(workload.record.name)?.replicas ?? 0;
-  return hasShrunkToOneNode(workload) && workload.pods.length < desired;
+function lacksPods({ record, pods }: Workload): boolean {
+  const lacksPodOfOtherNode = record.isSpread && countNodes(pods) === 1;
+  return pods.length < record.wanted &&
+    (pods.length < Math.max(record.expectedReady, 2) || lacksPodOfOtherNode);
 }
 
 /** Names the awaited replica and its error. */
@@ -140,7 +118,7 @@ export function describeAwaited(workload: Workload, context: RolloutContext): st
     if (workload.record.awaitedPod === TERMINATING) {
       return `an evicted pod of ${name} has not terminated`;
     }
-    return lacksPods(workload, context)
+    return lacksPods(workload)
       ? `${name} has not replaced a pod`
       : `no replica of ${name} has stayed ready on a changed node yet`;
   }
@@ -172,7 +150,7 @@ function trackReplicas(
     Math.abs(nowMs - pod.readyChangedMs) >= pod.detectionMs + STAYS_READY_MS
   );
   const mayLackPods = returning.size > 0 || cluster.terminating.has(record.name) ||
-    lacksPodOfOtherNode({ record, pods }, context);
+    pods.length < record.wanted;
   const isOnOneNode = ready.length > 1 && countNodes(pods) === 1 && !mayLackPods;
   return {
     isReplicated: record.isReplicated || lasting.length > 1,
@@ -191,22 +169,11 @@ function trackAwaitedPod(workload: Workload, context: RolloutContext): Partial<T
   if (awaitedPod === record.awaitedPod) return {};
   // A replacement that was slower than expected gives the next ones more time.
   const started = pods.find((pod) => pod.isReady && record.awaitedPod.startsWith(`${pod.uid}/`));
-  const tookMs = started !== undefined && record.expectedReady > 0
-    ? startMsOf(started, record, context)
-    : 0;
   return {
     awaitedPod,
     awaitedSinceMs: awaitedPod === "" ? 0 : context.nowMs,
-    startMs: Math.max(record.startMs, tookMs),
+    startMs: Math.max(record.startMs, record.expectedReady > 0 ? started?.startMs ?? 0 : 0),
   };
-}
-
-/** A comparison counts the creation of the containers too, and would else be repeated for ever. */
-function startMsOf(pod: Replica, record: TrackedWorkload, { nowMs }: RolloutContext): number {
-  if (record.wasRecreated) return Math.min(pod.readyChangedMs - pod.createdMs, MAX_START_MS);
-  return identify(pod) === record.awaitedPod
-    ? Math.min(nowMs - record.awaitedSinceMs, MAX_START_MS)
-    : 0;
 }
 
 /** Empty while no time limit runs, because the replica waits for a node. */
@@ -214,7 +181,7 @@ function identifyAwaited(workload: Workload, context: RolloutContext): string {
   const { cluster, returning, nowMs } = context;
   const pod = findAwaitedPod(workload, context);
   if (pod === undefined) {
-    if (!lacksPods(workload, context)) return "";
+    if (!lacksPods(workload)) return "";
     return cluster.terminating.has(workload.record.name) ? TERMINATING : MISSING;
   }
   const awaitsNode = pod.node === "" ? returning.size > 0 : returning.has(pod.node);
@@ -232,13 +199,12 @@ function identify({ uid, node, reason }: Replica): string {
 
 function trackReplacements(workload: Workload, context: RolloutContext): Partial<TrackedWorkload> {
   const { record, pods } = workload;
-  const { cluster, changed } = context;
+  const { changed } = context;
   if (record.expectedReady === 0) return {};
-  const desired = cluster.desired.get(record.name)?.replicas ?? Infinity;
   const working = pods.filter((pod) => works(pod, context));
   const awaitsVerification = !record.isVerified &&
     working.some((pod) => changed.has(pod.node) && !hasStayedReady(pod, context));
-  const isRestored = working.length >= Math.min(record.expectedReady, desired) &&
+  const isRestored = working.length >= Math.min(record.expectedReady, record.wanted) &&
     !awaitsVerification;
   if (isRestored || awaitsStandby(workload, context)) {
     return { expectedReady: 0, wasRecreated: false };

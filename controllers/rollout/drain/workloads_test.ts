@@ -135,6 +135,15 @@ Deno.test("a workload with one replica left stops a reboot before the first node
   }
 });
 
+Deno.test("a pod that was missing before the rollout counts if its controller wants it", async () => {
+  for (const owner of ["replicaSet", "scalable"] as const) {
+    const rollout = startDegraded("reboot", web("bc", { owner, fault: "quota" }));
+    strictEqual(await outcomeOf(rollout), "open ReplicaNotReady 1", owner);
+    strictEqual(rollout.stop?.machine, "a", owner);
+    strictEqual(await outcomeOf(start("reboot", web("b", { owner }))), "done 1", owner);
+  }
+});
+
 Deno.test("the node of a failing replica reboots, and that of the last one does not", async () => {
   const rollout = startDegraded(
     "reboot",

@@ -36,7 +36,7 @@ export interface OperationParts extends MachineAccess {
   readonly talos: SurveyPort & HealthPorts["talos"] & Pick<TalosApi, "readDisks">;
   readonly kubernetes:
     & HealthPorts["kubernetes"]
-    & Pick<KubernetesApi, "setUnschedulable" | "listNodes" | "list">;
+    & Pick<KubernetesApi, "setUnschedulable" | "listNodes" | "list" | "find">;
   /** Predicts the install disk of a successor. */
   readonly configs?: Pick<Configs, "collectPatches" | "chooseDisk">;
   /** Probes whether a machine answers. Without it, a connected machine counts as answering. */

@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Names the workloads that cannot move, in the plan of a requested reboot. @module */
+/** Names the workloads that cannot move or have one replica left, in the plan of a requested reboot. @module */
 
 import { findMachineNode } from "../../../controllers/rollout/disruption/machine_node.ts";
 import { type ClusterPods, readClusterPods } from "../../../controllers/rollout/drain/replicas.ts";
 import { readMachineSettings } from "../../../controllers/shared/machine_settings.ts";
 import { codeOf } from "../../../lib/base/errors.ts";
+import { withScales } from "../../../controllers/rollout/drain/scales.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { waitsForReplicas } from "../../../resources/cluster/disruption_budget.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { readerOf } from "../../view/preview/context.ts";
-import { describePinned, LOOKUP_MS } from "../../view/preview/drains.ts";
+import { describeNode, LOOKUP_MS } from "../../view/preview/drains.ts";
 import type { Operation } from "./operation.ts";
 
 interface Reading {
@@ -27,7 +28,6 @@ const REUSE_MS = 10_000;
 /** The last reading of each API client. */
 const READINGS = new WeakMap<object, Reading>();
 
-/** At most one effect. */
 export async function predictPinned(
   { state, kubernetes, clock, id, cluster = "" }: Operation,
 ): Promise<string[]> {
@@ -43,17 +43,17 @@ export async function predictPinned(
   if (node === undefined) return [];
   let reading = READINGS.get(kubernetes);
   if (reading?.cluster !== cluster || Math.abs(clock.nowMs() - reading.atMs) >= REUSE_MS) {
-    const pods = await readClusterPods((path) =>
-      kubernetes.list(node.cluster, path, { timeoutMs: LOOKUP_MS })
-    ).catch((error): undefined => {
-      if (codeOf(error) === undefined) throw error;
-    });
+    const options = { timeoutMs: LOOKUP_MS };
+    const pods = await readClusterPods((path) => kubernetes.list(node.cluster, path, options))
+      .then((listed) => withScales(listed, (path) => kubernetes.find(node.cluster, path, options)))
+      .catch((error): undefined => {
+        if (codeOf(error) === undefined) throw error;
+      });
     reading = { cluster, atMs: clock.nowMs(), pods };
     READINGS.set(kubernetes, reading);
   }
   if (reading.pods === undefined) {
     return ["the workloads that cannot move are unknown, because the pods cannot be listed"];
   }
-  const pinned = describePinned(reading.pods, node.name);
-  return pinned === "" ? [] : [`these cannot move, and are evicted last: ${pinned}`];
+  return describeNode(reading.pods, node.name, settings.exemptWorkloads, clock.nowMs());
 }

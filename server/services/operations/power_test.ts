@@ -63,6 +63,7 @@ function createPorts(
     kubernetes: {
       ...HEALTHY_KUBERNETES,
       setUnschedulable: () => Promise.resolve(),
+      find: () => Promise.resolve(undefined),
       health: ({ endpoints }) => {
         onProbe?.();
         return Promise.resolve({

@@ -49,6 +49,7 @@ async function startOperationService(answering = new Set<string>()) {
       setUnschedulable: never,
       list: never,
       listNodes: never,
+      find: never,
     },
     answers: (id: string) => Promise.resolve(answering.has(id)),
     clock: systemClock,

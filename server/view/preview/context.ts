@@ -62,7 +62,7 @@ export interface PreviewContext {
   readonly generatingMs?: number;
   /** Reads a cluster's objects, tries a probe pod or a Job, and runs new health checks. */
   readonly kubernetes?:
-    | Pick<KubernetesApi, "list" | "findProbeRefusal" | "validateJob" | "getFromService">
+    | Pick<KubernetesApi, "list" | "find" | "findProbeRefusal" | "validateJob" | "getFromService">
     | undefined;
   /** Stores the TalosExtensions of a version, unless they are fresh. */
   readonly fetchExtensions?: (talos: string) => Promise<void> | undefined;

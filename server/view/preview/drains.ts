@@ -15,10 +15,14 @@ import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_tar
 import { readMachineSettings } from "../../../controllers/shared/machine_settings.ts";
 import { codeOf } from "../../../lib/base/errors.ts";
 import { listedNames } from "../../../lib/base/words.ts";
+import { withScales } from "../../../controllers/rollout/drain/scales.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { TrackedWorkload_Pin as Pin } from "../../../proto/gen/batuta/drain_pb.ts";
+import {
+  type TrackedWorkload,
+  TrackedWorkload_Pin as Pin,
+} from "../../../proto/gen/batuta/drain_pb.ts";
 import { Reboot, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
@@ -38,6 +42,9 @@ import type { Difference } from "./differences.ts";
 export const LOOKUP_MS = 4_000;
 
 const MAX_NAMES = 20;
+
+const DEGRADED =
+  "have only one ready replica, and stop the drains until they have another or are exempt";
 
 const PINS: Readonly<Record<Exclude<Pin, Pin.NONE>, string>> = {
   [Pin.NO_ROOM]: "no room elsewhere",
@@ -114,11 +121,9 @@ export function describeDrains(
   const withReasons = staying.map((workload) =>
     `${workload.record.name} (${whyStays(workload, drains)})`
   );
-  const degraded = workloads.map(({ record }) => record).filter((record) => {
-    const pods = cluster.replicas.get(record.name) ?? [];
-    const last = findLastOfDegraded({ record, pods }, { cluster, nowMs });
-    return drains.waitsForReplicas && last !== undefined && nodes.has(last.node);
-  }).map(({ name }) => name);
+  const degraded = drains.waitsForReplicas
+    ? listDegraded(cluster, workloads.map(({ record }) => record), nodes, nowMs)
+    : [];
   const confined = staying.filter(({ record }) =>
     !record.isSpread && !degraded.includes(record.name)
   )
@@ -135,10 +140,7 @@ export function describeDrains(
       : [],
     ...kind === "reboot"
       ? [
-        ...sentence(
-          "These have only one ready replica, and stop the drains until they have another or are exempt",
-          degraded,
-        ),
+        ...sentence(`These ${DEGRADED}`, degraded),
         ...sentence("These cannot move, and are evicted last", withReasons),
         ...sentence("These are down while their node is", confined),
       ]
@@ -150,15 +152,39 @@ export function describeDrains(
   ];
 }
 
-/** The workloads on a node that cannot move, each with the reason; empty if there are none. */
-export function describePinned(cluster: ClusterPods, node: string): string {
+/** The clauses about the workloads of one node that reboots. */
+export function describeNode(
+  cluster: ClusterPods,
+  node: string,
+  exempt: readonly string[],
+  nowMs: number,
+): string[] {
   const own = new Set(
     cluster.pods.filter((pod) => pod.node === node).map(({ workload }) => workload),
   );
-  const pinned = takeBaseline(cluster, own).flatMap(({ name, pin }) =>
+  const records = takeBaseline(cluster, own);
+  const pinned = records.flatMap(({ name, pin }) =>
     pin === Pin.NONE ? [] : `${name} (${PINS[pin]})`
   );
-  return listedNames(pinned, MAX_NAMES);
+  const kept = records.filter(({ name }) => !isExempt(name, exempt));
+  return [
+    ...sentence(`these ${DEGRADED}`, listDegraded(cluster, kept, new Set([node]), nowMs), ""),
+    ...sentence("these cannot move, and are evicted last", pinned, ""),
+  ];
+}
+
+/** The workloads whose last ready replica is on one of these nodes. */
+function listDegraded(
+  cluster: ClusterPods,
+  records: readonly TrackedWorkload[],
+  nodes: ReadonlySet<string>,
+  nowMs: number,
+): string[] {
+  return records.filter((record) => {
+    const pods = cluster.replicas.get(record.name) ?? [];
+    const last = findLastOfDegraded({ record, pods }, { cluster, nowMs });
+    return last !== undefined && nodes.has(last.node);
+  }).map(({ name }) => name);
 }
 
 /** Whether the changes set another Kubernetes version for a cluster. */
@@ -172,8 +198,8 @@ export function upgradesKubernetes(
   return from !== to;
 }
 
-function sentence(start: string, names: readonly string[]): string[] {
-  return names.length === 0 ? [] : [`${start}: ${listedNames(names, MAX_NAMES)}.`];
+function sentence(start: string, names: readonly string[], end = "."): string[] {
+  return names.length === 0 ? [] : [`${start}: ${listedNames(names, MAX_NAMES)}${end}`];
 }
 
 function whyStays(workload: Workload, drains: PlannedDrains): string | undefined {
@@ -224,7 +250,10 @@ async function describeCluster(
   if (kubernetes === undefined || target === undefined) return [];
   const signal = AbortSignal.timeout(LOOKUP_MS);
   try {
-    const cluster = await readClusterPods((path) => kubernetes.list(target, path, { signal }));
+    const cluster = await withScales(
+      await readClusterPods((path) => kubernetes.list(target, path, { signal })),
+      (path) => kubernetes.find(target, path, { signal }),
+    );
     const ms = drains.waitsForReplicas ? estimateReplicaWaitMs(cluster, drains, atOnce) : 0;
     const duration = { ms, isInSequence: true };
     return describeDrains(cluster, drains, nowMs).map((text, at) =>

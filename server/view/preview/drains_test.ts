@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { deepStrictEqual } from "node:assert/strict";
 import { type ClusterPods, readClusterPods } from "../../../controllers/rollout/drain/replicas.ts";
 import { type App, TestCluster } from "../../../controllers/rollout/drain/testing_cluster.ts";
-import { describeDrains, describePinned } from "./drains.ts";
+import { describeDrains, describeNode } from "./drains.ts";
 
 const APPS: App[] = [
   { name: "web", nodes: ["a", "b"] },
@@ -30,11 +30,12 @@ Deno.test("the plan of a reboot names the workloads that cannot move, and those 
       "These are exempt, and may lose all replicas: shop/wbe (not found).",
     ],
   );
-  strictEqual(describePinned(await read(APPS), "b"), "StatefulSet shop/db (local volume)");
-  strictEqual(
-    describePinned(await read(APPS.slice(0, 1), 1), "b"),
-    "Deployment shop/web (no room elsewhere)",
-  );
+  deepStrictEqual(describeNode(await read(APPS), "b", [], 0), [
+    "these cannot move, and are evicted last: StatefulSet shop/db (local volume)",
+  ]);
+  deepStrictEqual(describeNode(await read(APPS.slice(0, 1), 1), "b", [], 0), [
+    "these cannot move, and are evicted last: Deployment shop/web (no room elsewhere)",
+  ]);
 });
 
 Deno.test("the plan of a reboot names a workload with one replica left, but no standby", async () => {
@@ -48,6 +49,11 @@ Deno.test("the plan of a reboot names a workload with one replica left, but no s
     "These have only one ready replica, and stop the drains until they have another or are exempt: StatefulSet shop/db.",
     "These cannot move, and are evicted last: StatefulSet shop/db (local volume).",
   ]);
+  const named = (node: string, ...exempt: string[]): string[] =>
+    describeNode(pods, node, exempt, cluster.nowMs).filter((text) => text.includes("only one"));
+  deepStrictEqual([named("a"), named("b", "shop/db"), named("b")], [[], [], [
+    "these have only one ready replica, and stop the drains until they have another or are exempt: StatefulSet shop/db",
+  ]]);
 });
 
 Deno.test("the plan of a patch drains the canary beside the pods that stay", async () => {
