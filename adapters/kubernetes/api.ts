@@ -15,6 +15,7 @@ import {
   type KubernetesReply,
   SLOW_CALL_MS,
 } from "./caller.ts";
+import type { ListCalls } from "./collections.ts";
 import { createExec } from "./exec.ts";
 import { type NetworkProbeCalls, networkProbeCalls } from "./network_probe.ts";
 import { type CaRotationCalls, caRotationCalls } from "./ca_rotation.ts";
@@ -67,6 +68,7 @@ export interface KubernetesApi
   extends
     CaRotationCalls,
     JobCalls,
+    ListCalls,
     JobValidation,
     NetworkProbeCalls,
     NodeMetadataCalls,
@@ -92,8 +94,6 @@ export interface KubernetesApi
     target: KubernetesTarget,
     options?: CallOptions & { readonly name?: string },
   ): Promise<readonly KubernetesNode[]>;
-  /** The objects of a collection, such as `/apis/apps/v1/deployments`. Throws `notFound`. */
-  list(target: KubernetesTarget, path: string, options?: CallOptions): Promise<readonly Tree[]>;
   /** The object at a path; absent if it does not exist. */
   find(target: KubernetesTarget, path: string, options?: CallOptions): Promise<Tree | undefined>;
   /**

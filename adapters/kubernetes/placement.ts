@@ -10,8 +10,8 @@
  * @module
  */
 
-import { isEvictedByDrain, matchesNodeTerm, matchesSelector, type Tree } from "./objects.ts";
-import type { Placement, PlacementNode, PlacementPod, Taint } from "./placement_objects.ts";
+import { matchesNodeTerm, matchesSelector, type Tree } from "./objects.ts";
+import type { PlacementNode, PlacementPod, Taint } from "./placement_objects.ts";
 
 /** Why a pod cannot be scheduled on a node. */
 export interface Blocker {
@@ -26,6 +26,20 @@ export function blockerOf(
   node: PlacementNode,
   others: readonly PlacementPod[],
 ): Blocker | undefined {
+  return nodeBlockerOf(pod, node) ?? shortageOf(pod, node, (name) => usageOf(others, name)) ??
+    conflictOf(pod, others);
+}
+
+/** How much of a resource the pods request. */
+export function usageOf(pods: readonly PlacementPod[], resource: string): number {
+  return pods.reduce((sum, { requests }) => sum + (requests[resource] ?? 0), 0);
+}
+
+/** The blockers that depend on no other pod, and on no resource. */
+export function nodeBlockerOf(
+  pod: Pick<PlacementPod, "tolerations" | "selectors" | "volumes">,
+  node: PlacementNode,
+): Blocker | undefined {
   const taint = node.taints.find((each) =>
     each.effect !== "PreferNoSchedule" && !pod.tolerations.some((own) => tolerates(own, each))
   );
@@ -35,17 +49,31 @@ export function blockerOf(
   if (!pod.selectors.every(isMet)) {
     return { kind: "selector", message: "node selector or affinity does not match" };
   }
-  if (!pod.volumes.every(isMet)) {
-    return { kind: "volume", message: "a volume's node affinity does not match" };
+  return pod.volumes.every(isMet)
+    ? undefined
+    : { kind: "volume", message: "a volume's node affinity does not match" };
+}
+
+/** The first resource of which the node has too little left. */
+export function shortageOf(
+  { requests }: Pick<PlacementPod, "requests">,
+  { allocatable }: PlacementNode,
+  usedOf: (resource: string) => number,
+): Blocker | undefined {
+  for (const name in requests) {
+    const amount = requests[name] ?? 0;
+    if (amount <= 0 || usedOf(name) + amount <= (allocatable[name] ?? 0)) continue;
+    const message = name === "pods" ? "too many pods" : `insufficient ${name}`;
+    return Object.keys(allocatable).length > 0 ? { kind: "resources", message } : undefined;
   }
-  const isReported = Object.keys(node.allocatable).length > 0;
-  for (const [name, amount] of isReported ? Object.entries(pod.requests) : []) {
-    const used = others.reduce((sum, { requests }) => sum + (requests[name] ?? 0), 0);
-    if (amount > 0 && used + amount > (node.allocatable[name] ?? 0)) {
-      const message = name === "pods" ? "too many pods" : `insufficient ${name}`;
-      return { kind: "resources", message };
-    }
-  }
+  return undefined;
+}
+
+/** A host port or an anti-affinity that keeps a pod from the node of `others`. */
+export function conflictOf(
+  pod: PlacementPod,
+  others: readonly PlacementPod[],
+): Blocker | undefined {
   const taken = pod.hostPorts.find(({ address, port }) =>
     others.some(({ hostPorts }) =>
       hostPorts.some((each) =>
@@ -59,31 +87,6 @@ export function blockerOf(
     : undefined;
 }
 
-/**
- * The pods that a drain of a node would evict, and that no other ready and uncordoned node has room
- * for. Each placed pod takes its room from the next ones; the most constrained go first.
- */
-export function strandedByDrain({ nodes, pods }: Placement, drained: string): PlacementPod[] {
-  const byNode = Map.groupBy(pods, ({ node }) => node);
-  const open = nodes.filter(({ name, isReady, isUnschedulable }) =>
-    name !== drained && isReady && !isUnschedulable
-  );
-  const leaving = (byNode.get(drained) ?? []).filter(isEvictedByDrain).map((pod) => ({
-    pod,
-    choices: open.filter((node) => !blockerOf(pod, node, byNode.get(node.name) ?? [])),
-  })).sort((left, right) =>
-    left.choices.length - right.choices.length ||
-    (right.pod.requests.memory ?? 0) - (left.pod.requests.memory ?? 0)
-  );
-  const stranded: PlacementPod[] = [];
-  for (const { pod, choices } of leaving) {
-    const node = choices.find((each) => !blockerOf(pod, each, byNode.get(each.name) ?? []));
-    if (node === undefined) stranded.push(pod);
-    else byNode.set(node.name, [...byNode.get(node.name) ?? [], pod]);
-  }
-  return stranded;
-}
-
 function tolerates({ key, operator, value = "", effect }: Tree, taint: Taint): boolean {
   return (!effect || effect === taint.effect) && (!key || key === taint.key) &&
     (operator && operator !== "Equal" ? true : value === taint.value);
@@ -95,6 +98,6 @@ function comparesNumbers({ matchExpressions }: Tree): boolean {
 }
 
 function avoids(pod: PlacementPod, other: PlacementPod): boolean {
-  return pod.namespace === other.namespace &&
+  return pod.avoids.length > 0 && pod.namespace === other.namespace &&
     pod.avoids.some((selector) => matchesSelector(selector, other.labels));
 }

@@ -3,7 +3,6 @@
 /** Extracts the scheduling constraints of pods, and the capacity of nodes. @module */
 
 import {
-  affinityTermsOf,
   asText,
   asTree,
   asTrees,
@@ -76,28 +75,6 @@ export const ROLLOUT_TAINT = {
 /** The server sets and removes this taint itself, so it is no change of a node. */
 export function isRolloutTaint({ key, effect }: Tree): boolean {
   return key === ROLLOUT_TAINT.key && effect === ROLLOUT_TAINT.effect;
-}
-
-/** Reads a cluster's placement. `list` returns the objects of a collection. */
-export async function readPlacement(
-  list: (path: string) => Promise<readonly Tree[]>,
-): Promise<Placement> {
-  const nodes = (await list("/api/v1/nodes")).map(readPlacementNode);
-  const pods = (await list("/api/v1/pods")).map(readPlacementPod).filter(occupiesNode);
-  if (pods.every(({ claims }) => claims.length === 0)) return { nodes, pods };
-  const volumes = new Map((await list("/api/v1/persistentvolumes")).map((volume) => {
-    const { namespace, name } = asTree(valueAt(volume, "spec", "claimRef"));
-    const isReleased = valueAt(volume, "status", "phase") === "Released";
-    return [isReleased ? "" : `${namespace}/${name}`, affinityTermsOf(volume)];
-  }));
-  return {
-    nodes,
-    pods: pods.map((pod) => ({
-      ...pod,
-      volumes: pod.lastingClaims.map((claim) => volumes.get(`${pod.namespace}/${claim}`) ?? [])
-        .filter(({ length }) => length > 0),
-    })),
-  };
 }
 
 /** Whether a pod's requests count for longer than a moment. */

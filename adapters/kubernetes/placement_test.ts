@@ -2,13 +2,10 @@
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import type { Tree } from "./objects.ts";
-import { blockerOf, strandedByDrain } from "./placement.ts";
-import {
-  amountOf,
-  readPlacement,
-  readPlacementNode,
-  readPlacementPod,
-} from "./placement_objects.ts";
+import { readPlacementObjects } from "./cluster_objects.ts";
+import { blockerOf } from "./placement.ts";
+import { strandedByDrain } from "./room.ts";
+import { amountOf, readPlacementNode, readPlacementPod } from "./placement_objects.ts";
 
 const REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution";
 
@@ -124,6 +121,6 @@ Deno.test("a drain strands the pods with local volumes, and those beyond the fre
       },
     }],
   };
-  const placement = await readPlacement((path) => Promise.resolve(objects[path] ?? []));
+  const placement = await readPlacementObjects((path) => Promise.resolve(objects[path] ?? []));
   deepStrictEqual(strandedByDrain(placement, "one").map(({ name }) => name), ["db", "small"]);
 });

@@ -18,7 +18,7 @@ import {
   isStorage,
   readClusterPods,
 } from "../../../controllers/rollout/drain/replicas.ts";
-import { strandedByDrain } from "../../../adapters/kubernetes/placement.ts";
+import { strandedByDrain } from "../../../adapters/kubernetes/room.ts";
 import type { PlacementPod } from "../../../adapters/kubernetes/placement_objects.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import { evaluateObjects } from "../../../controllers/safety/evidence/object_checks.ts";

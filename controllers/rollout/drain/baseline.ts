@@ -8,12 +8,13 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { blockerOf } from "../../../adapters/kubernetes/placement.ts";
-import type {
-  Placement,
-  PlacementNode,
-  PlacementPod,
-} from "../../../adapters/kubernetes/placement_objects.ts";
+import type { Placement, PlacementPod } from "../../../adapters/kubernetes/placement_objects.ts";
+import {
+  capacityFor,
+  findFreeRoom,
+  listBlockersElsewhere,
+  type ReserveRoom,
+} from "../../../adapters/kubernetes/room.ts";
 import {
   type TrackedWorkload,
   TrackedWorkload_Pin as Pin,
@@ -21,9 +22,6 @@ import {
 } from "../../../proto/gen/batuta/drain_pb.ts";
 import { predictRefusal } from "./pod_budgets.ts";
 import { type ClusterPods, isStorage, type Replica } from "./replicas.ts";
-
-/** Takes the room for a pod's replacement on another node. Returns false if there is none. */
-export type ReserveRoom = (pod: PlacementPod) => boolean;
 
 /** The records of those of these workloads that have a ready replica. */
 export function takeBaseline(cluster: ClusterPods, names: Iterable<string>): TrackedWorkload[] {
@@ -72,36 +70,6 @@ export function byNeedForRoom(left: readonly Replica[], right: readonly Replica[
   return rankOf(left) - rankOf(right);
 }
 
-/** Returns a function that begins a series of reservations on the schedulable nodes. */
-export function findFreeRoom({ nodes, pods }: Placement): () => ReserveRoom {
-  const running = Map.groupBy(pods, ({ node }) => node);
-  const podsOn = ({ name }: PlacementNode): PlacementPod[] => running.get(name) ?? [];
-  const open = nodes.filter(({ isReady, isUnschedulable }) => isReady && !isUnschedulable)
-    .sort((left, right) => podsOn(left).length - podsOn(right).length);
-  return () => {
-    const planned = new Map<PlacementNode, PlacementPod[]>();
-    const othersOn = (node: PlacementNode): PlacementPod[] => planned.get(node) ?? podsOn(node);
-    return (pod) => {
-      const node = open.find((each) =>
-        each.name !== pod.node && !blockerOf(pod, each, othersOn(each))
-      );
-      if (node !== undefined) planned.set(node, [...othersOn(node), pod]);
-      return node !== undefined;
-    };
-  };
-}
-
-/** How many such pods the nodes could hold if they were empty. Only the nodes can change that. */
-export function capacityFor(replica: PlacementPod, nodes: readonly PlacementNode[]): number {
-  const pod = { ...replica, volumes: [] };
-  const requests = Object.entries(pod.requests).filter(([, amount]) => amount > 0);
-  const countOn = ({ allocatable }: PlacementNode): number =>
-    Math.floor(
-      Math.min(...requests.map(([name, amount]) => (allocatable[name] ?? amount) / amount)),
-    );
-  return nodes.reduce((sum, node) => sum + (blockerOf(pod, node, []) ? 0 : countOn(node)), 0);
-}
-
 /** Simulates the drain of each node by itself. */
 function findPins(cluster: ClusterPods, workloads: readonly Replica[][]): Map<string, Pin> {
   const pins = new Map<string, Pin>();
@@ -121,9 +89,7 @@ function pinOf(pod: Replica, { nodes }: Placement, reserve: ReserveRoom): Pin {
   if (isStorage(pod)) return Pin.STORAGE;
   if (pod.sharesNode) return Pin.SHARED_NODE;
   if (reserve(pod)) return Pin.NONE;
-  const blockers = nodes.filter(({ name }) => name !== pod.node).map((node) =>
-    blockerOf(pod, node, [])?.kind
-  );
+  const blockers = listBlockersElsewhere(pod, nodes);
   if (blockers.includes(undefined)) return Pin.NO_ROOM;
   if (blockers.includes("volume")) return Pin.LOCAL_VOLUME;
   return blockers.includes("selector") ? Pin.NODE_SELECTOR : Pin.NO_ROOM;

@@ -9,6 +9,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
+import { listerOf } from "../../../adapters/kubernetes/collections.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { codeOf, formatError } from "../../../lib/base/errors.ts";
@@ -53,7 +54,7 @@ import { isBlocked } from "./decision.ts";
 
 /** The external dependencies of this controller. */
 export interface ClusterDrainPorts {
-  readonly kubernetes: Pick<KubernetesApi, "list" | "find" | "evict">;
+  readonly kubernetes: Pick<KubernetesApi, "list" | "listReduced" | "find" | "evict">;
   readonly clock: Pick<Clock, "nowMs">;
 }
 
@@ -212,7 +213,7 @@ async function tryReadPods(
 ): Promise<ClusterPods | string> {
   if (target === undefined) return "the cluster has no Kubernetes API";
   try {
-    const cluster = await readClusterPods((path) => kubernetes.list(target, path, { signal }));
+    const cluster = await readClusterPods(listerOf(kubernetes, target, { signal }));
     return await withScales(cluster, (path) => kubernetes.find(target, path, { signal }), stored);
   } catch (error) {
     if (codeOf(error) === undefined || signal.aborted) throw error;

@@ -10,6 +10,7 @@
  */
 
 import { create } from "@bufbuild/protobuf";
+import { findFreeRoom } from "../../../adapters/kubernetes/room.ts";
 import {
   type ClusterDrainStatusSpec,
   ClusterDrainStatusSpecSchema,
@@ -23,7 +24,6 @@ import {
 } from "../../../proto/gen/batuta/drain_pb.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { TAINT_WAIT_MS, UNLISTED_PODS_MS } from "../../safety/timers.ts";
-import { findFreeRoom } from "./baseline.ts";
 import { type DrainRequest, isInPlace, type RolloutContext, type RolloutNodes } from "./facts.ts";
 import { isRecreating, listAvoidedNodes } from "./failures.ts";
 import { type NodeFacts, planNode, withState } from "./node_plan.ts";

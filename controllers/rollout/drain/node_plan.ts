@@ -2,6 +2,7 @@
 
 /** Applies the drain rule to all workloads, for one node. @module */
 
+import type { ReserveRoom } from "../../../adapters/kubernetes/room.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import { labelsMatch } from "../../../lib/cosi/state/label_query.ts";
@@ -13,7 +14,7 @@ import {
 } from "../../../proto/gen/batuta/drain_pb.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { CANARY_DRAIN_MS, TAINT_WAIT_MS } from "../../safety/timers.ts";
-import { type ReserveRoom, withoutKind } from "./baseline.ts";
+import { withoutKind } from "./baseline.ts";
 import { describeRefusals, nameOf } from "./evictions.ts";
 import { type DrainRequest, isInPlace, type RolloutContext, type Workload } from "./facts.ts";
 import { diagnose, isRecreating } from "./failures.ts";

@@ -12,12 +12,12 @@
  * @module
  */
 
+import type { ReserveRoom } from "../../../adapters/kubernetes/room.ts";
 import {
   ReplicaFailure_State as FailureState,
   TrackedWorkload_Pin as Pin,
 } from "../../../proto/gen/batuta/drain_pb.ts";
 import { NETWORK_PROOF_MS } from "../../safety/timers.ts";
-import type { ReserveRoom } from "./baseline.ts";
 import { findLastOfDegraded } from "./degraded.ts";
 import { type DrainRequest, isInPlace, type RolloutContext, type Workload } from "./facts.ts";
 import { isStateless, type Replica } from "./replicas.ts";

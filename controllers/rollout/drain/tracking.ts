@@ -2,6 +2,7 @@
 
 /** Follows the replicas of one workload through a rollout. @module */
 
+import { capacityFor } from "../../../adapters/kubernetes/room.ts";
 import {
   type TrackedWorkload,
   TrackedWorkload_Pin as Pin,
@@ -12,7 +13,7 @@ import {
   RESTARTED_READY_MS,
   STAYS_READY_MS,
 } from "../../safety/timers.ts";
-import { capacityFor, countNodes } from "./baseline.ts";
+import { countNodes } from "./baseline.ts";
 import type { RolloutContext, Workload } from "./facts.ts";
 import type { Replica } from "./replicas.ts";
 

@@ -4,19 +4,26 @@
 
 import type { Clock } from "../../../lib/base/clock.ts";
 import { codeOf, formatError } from "../../../lib/base/errors.ts";
-import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import {
-  type Placement,
-  readPlacement,
-  readPodTemplate,
-} from "../../../adapters/kubernetes/placement_objects.ts";
+  CRON_JOBS,
+  DEPLOYMENTS,
+  type ListedController,
+  readPlacementObjects,
+  STATEFUL_SETS,
+} from "../../../adapters/kubernetes/cluster_objects.ts";
+import {
+  type Collection,
+  type ListCalls,
+  listerOf,
+  type ListObjects,
+  readCollection,
+} from "../../../adapters/kubernetes/collections.ts";
+import type { Placement } from "../../../adapters/kubernetes/placement_objects.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
-import { asTree, type Tree, valueAt } from "../../../adapters/kubernetes/objects.ts";
-import { tryList } from "../presets/detection.ts";
 
 /** The calls of {@linkcode readSharedPlacement}. */
 export interface PlacementPorts {
-  readonly kubernetes: Pick<KubernetesApi, "list">;
+  readonly kubernetes: ListCalls;
   readonly clock: Pick<Clock, "nowMs">;
 }
 
@@ -60,30 +67,19 @@ export async function readSharedPlacement(
  * Also reads how Deployments update, and the templates of workloads without pods. If that fails, all
  * count as rolling updates, and only pods are judged.
  */
-export async function readPlacementWithStrategies(
-  list: (path: string) => Promise<readonly Tree[]>,
-): Promise<Placement> {
-  const placement = await readPlacement(list);
-  const running = new Set(placement.pods.map(({ workload }) => workload));
-  const listAll = async (path: string): Promise<readonly Tree[]> => {
-    const objects = await tryList(list, path);
-    return typeof objects === "string" ? [] : objects;
-  };
-  const deployments = await listAll("/apis/apps/v1/deployments");
-  const templates = Object.entries({
-    Deployment: deployments,
-    StatefulSet: await listAll("/apis/apps/v1/statefulsets"),
-    CronJob: await listAll("/apis/batch/v1/cronjobs"),
-  }).flatMap(([kind, objects]) => objects.map((each) => readPodTemplate(kind, each)))
-    .filter(({ workload }) => !running.has(workload));
-  const names = deployments.filter(updatesWithoutSurge).map(({ metadata }) => asTree(metadata))
-    .map(({ namespace, name }) => `Deployment ${namespace}/${name}`);
-  return { ...placement, templates, withoutSurge: new Set(names) };
-}
-
-function updatesWithoutSurge(deployment: Tree): boolean {
-  const { type, rollingUpdate } = asTree(valueAt(deployment, "spec", "strategy"));
-  return type === "Recreate" || parseInt(String(valueAt(rollingUpdate, "maxSurge"))) === 0;
+export async function readPlacementWithStrategies(list: ListObjects): Promise<Placement> {
+  const { nodes, pods } = await readPlacementObjects(list);
+  const running = new Set(pods.map(({ workload }) => workload));
+  const tryRead = (collection: Collection<ListedController>) =>
+    readCollection(list, collection).catch((error) => {
+      if (codeOf(error) === undefined) throw error;
+      return [];
+    });
+  const deployments = await tryRead(DEPLOYMENTS);
+  const templates = [...deployments, ...await tryRead(STATEFUL_SETS), ...await tryRead(CRON_JOBS)]
+    .filter(({ workload }) => !running.has(workload)).flatMap(({ template }) => template ?? []);
+  const names = deployments.filter((each) => each.isWithoutSurge).map(({ workload }) => workload);
+  return { nodes, pods, templates, withoutSurge: new Set(names) };
 }
 
 function startReading(
@@ -93,7 +89,7 @@ function startReading(
 ): Reading {
   let reuseMs = 0;
   const reading: Reading = {
-    result: readPlacementWithStrategies((path) => kubernetes.list(target, path, { signal })).then(
+    result: readPlacementWithStrategies(listerOf(kubernetes, target, { signal })).then(
       (placement) => {
         reuseMs = Math.min(placement.pods.length * REUSE_MS_PER_POD, MAX_REUSE_MS);
         return placement;

@@ -5,6 +5,7 @@
 import { codeOf } from "../../../lib/base/errors.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
+import type { ListObjects } from "../../../adapters/kubernetes/collections.ts";
 import {
   asText,
   asTree,
@@ -17,7 +18,6 @@ import {
   readPlacementPod,
 } from "../../../adapters/kubernetes/placement_objects.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
-import type { ListObjects } from "../../../controllers/rollout/drain/desired_replicas.ts";
 import { predictRefusal } from "../../../controllers/rollout/drain/pod_budgets.ts";
 
 const LONGHORN = "/apis/longhorn.io/v1beta2";
