@@ -8,6 +8,7 @@
  * @module
  */
 
+import { createOlderVersion } from "./older_omnictl.ts";
 import { withPauseAuthors } from "./pause_author.ts";
 import { isRead } from "../../access/permissions/resource_permissions.ts";
 import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
@@ -65,6 +66,8 @@ export function createPolicy(
     committed,
   );
   const prepare = createPreparation(types, decompressor);
+  const permissions = createCallerPermissions(authorizer, state);
+  const olderVersion = createOlderVersion(state);
   const corrected = (draft: ResourceDraft) => withImportDefaults(draft, state, decompressor);
   return {
     prepare(verb, draft, caller) {
@@ -98,7 +101,7 @@ export function createPolicy(
         caller,
       ),
     filterOf: (kind, caller) => authorizer.filterOf(caller, kind),
-    computed: createCallerPermissions(authorizer, state),
+    computed: (target, caller) => permissions(target, caller) ?? olderVersion(target, caller),
     record: createChangeRecords(authorizer, types, state),
   };
 }
