@@ -95,10 +95,14 @@ export function embeddedConfigOf(text: string): string {
   return String(treeOf(readTree(text).customization).embeddedMachineConfiguration ?? "");
 }
 
-/** Replaces the embedded configuration. Removes the owner field. */
+/** Replaces the embedded configuration; an empty one is left out. Removes the owner field. */
 export function changeEmbeddedConfig(text: string, embeddedMachineConfiguration: string): string {
   const { owner: _, ...schematic } = readTree(text);
-  const customization = { ...treeOf(schematic.customization), embeddedMachineConfiguration };
+  const customization: Record<string, unknown> = {
+    ...treeOf(schematic.customization),
+    embeddedMachineConfiguration,
+  };
+  if (embeddedMachineConfiguration === "") delete customization.embeddedMachineConfiguration;
   return writeYaml({ ...schematic, customization } as YamlValue);
 }
 

@@ -11,9 +11,13 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
+import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
+import { withoutJoinDocuments } from "../../../talos/config/adoption/join_documents.ts";
 import { argumentName } from "../../../resources/talos/kernel_arguments.ts";
 import {
+  changeEmbeddedConfig,
   changeSchematic,
+  embeddedConfigOf,
   schematicContent,
   schematicParts,
 } from "../../../talos/config/schematic_text.ts";
@@ -27,7 +31,8 @@ export function withoutJoinToken(text: string): string {
 }
 
 /**
- * Adds the server's kernel arguments to a schematic and removes join tokens. All else is kept.
+ * Adds the server's kernel arguments to a schematic, and removes join tokens and another server's
+ * embedded join documents. All else is kept.
  *
  * @param text The schematic of the image that the machine runs; empty for the default schematic.
  * @returns `undefined` when the schematic needs no change.
@@ -35,9 +40,13 @@ export function withoutJoinToken(text: string): string {
 export function rejoinSchematic(text: string, joinArgs: readonly string[]): string | undefined {
   // The argument with the join CA would replace the schematic's own configuration.
   const ca = joinArgs.map(joinCaOfArgument).find(Boolean) ?? "";
-  const named = withArguments(text, joinArgs.filter((arg) => joinCaOfArgument(arg) === ""));
-  const trusting = schematicWithJoinCa(named ?? text, ca);
-  return trusting === text ? named : trusting;
+  // Talos prefers an embedded SideroLinkConfig to the kernel argument.
+  const own = embedsOtherServer(text, joinArgs)
+    ? changeEmbeddedConfig(text, withoutJoinDocuments(embeddedConfigOf(text)))
+    : text;
+  const named = withArguments(own, joinArgs.filter((arg) => joinCaOfArgument(arg) === "")) ?? own;
+  const trusting = schematicWithJoinCa(named, ca);
+  return trusting === text ? undefined : trusting;
 }
 
 function withArguments(text: string, joinArgs: readonly string[]): string | undefined {
@@ -56,9 +65,22 @@ function withArguments(text: string, joinArgs: readonly string[]): string | unde
 
 /** Whether a schematic has another join URL than the server's, as after a change of its address. */
 export function namesOtherServer(text: string, joinArgs: readonly string[]): boolean {
-  const [present, wanted] = [schematicParts(text).args, joinArgs].map((args) =>
-    args.find((arg) => argumentName(arg) === "siderolink.api")?.split("?", 1)[0]
-  );
+  return isOtherServer(joinUrlOf(schematicParts(text).args), joinArgs) ||
+    embedsOtherServer(text, joinArgs);
+}
+
+function embedsOtherServer(text: string, joinArgs: readonly string[]): boolean {
+  if (!text.includes("SideroLinkConfig")) return false;
+  const { sideroLinkApiUrl } = configFacts(parseDocuments(embeddedConfigOf(text)));
+  return isOtherServer(sideroLinkApiUrl, joinArgs);
+}
+
+function joinUrlOf(args: readonly string[]): string | undefined {
+  return args.find((arg) => argumentName(arg) === "siderolink.api")?.replace(/^[^=]*=/, "");
+}
+
+function isOtherServer(url: string | undefined, joinArgs: readonly string[]): boolean {
+  const [present, wanted] = [url, joinUrlOf(joinArgs)].map((each) => each?.split("?", 1)[0]);
   return present !== undefined && wanted !== undefined && present !== wanted;
 }
 

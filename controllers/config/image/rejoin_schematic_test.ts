@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { strictEqual } from "node:assert/strict";
-import { rejoinSchematic } from "./rejoin_schematic.ts";
+import { namesOtherServer, rejoinSchematic } from "./rejoin_schematic.ts";
 
 const ARGS = [
   "siderolink.api=grpc://batuta.example:8090?jointoken=secret",
@@ -61,4 +61,34 @@ Deno.test("rejoinSchematic() removes a join token wherever a URL carries it", ()
     const args = ARGS.map((arg) => arg.replace("?jointoken=secret", query));
     strictEqual(rejoinSchematic(embedded(query), args), embedded(clean));
   }
+});
+
+function embedding(...documents: string[]): string {
+  const config = documents.map((text) => `apiVersion: v1alpha1\n${text}\n`).join("---\n");
+  return `customization:\n  embeddedMachineConfiguration: ${JSON.stringify(config)}\n`;
+}
+
+const OMNI_JOIN = [
+  "kind: SideroLinkConfig\napiUrl: https://omni.example:8090?jointoken=old",
+  "kind: EventSinkConfig\nendpoint: '[fdae::1]:8090'",
+  "kind: KmsgLogConfig\nname: omni-kmsg\nurl: tcp://[fdae::1]:8092",
+];
+
+Deno.test("rejoinSchematic() removes the embedded join documents of another server", () => {
+  const only = embedding(...OMNI_JOIN);
+  strictEqual(namesOtherServer(only, ARGS), true);
+  strictEqual(rejoinSchematic(only, ARGS), `customization:\n    extraKernelArgs:\n${LIST}`);
+  const made = rejoinSchematic(embedding(...OMNI_JOIN, "kind: HostnameConfig\nhostname: a"), ARGS);
+  strictEqual(made?.match(/kind: \w+/g)?.join(), "kind: HostnameConfig");
+  strictEqual(rejoinSchematic(made, ARGS), undefined);
+  // An image can have this server's arguments beside the other server's documents.
+  const both = `${only}  extraKernelArgs:\n${LIST}`;
+  strictEqual(namesOtherServer(both, ARGS), true);
+  strictEqual(rejoinSchematic(both, ARGS)?.includes("omni.example"), false);
+});
+
+Deno.test("rejoinSchematic() keeps an embedded join document of this server", () => {
+  const own = embedding("kind: SideroLinkConfig\napiUrl: grpc://batuta.example:8090");
+  strictEqual(namesOtherServer(own, ARGS), false);
+  strictEqual(rejoinSchematic(own, ARGS)?.includes("SideroLinkConfig"), true);
 });
