@@ -60,6 +60,32 @@ export function findForeignKms(running: ConfigModel): string[] {
     );
 }
 
+/** The tunnel's own setting wins. Talos writes `default` after `all`, which also sets it. */
+const IPV6_SYSCTLS = ["siderolink", "default", "all"].map((name) =>
+  `net.ipv6.conf.${name}.disable_ipv6`
+);
+
+/** The settings that leave the tunnel without its IPv6 address. */
+export function findDisabledIpv6(
+  { model, cmdline = "" }: { readonly model: ConfigModel; readonly cmdline?: string },
+): string[] {
+  const sysctls = new Map([
+    mainValue(model, "machine", "sysctls"),
+    model.find(({ kind }) => kind === "SysctlConfig")?.value.params,
+  ].flatMap((values) => values instanceof Map ? [...values] : []));
+  const sysctl = IPV6_SYSCTLS.find((name) => sysctls.has(name));
+  const findArgument = (pattern: RegExp): string | undefined =>
+    cmdline.split(/\s+/).find((arg) => pattern.test(arg));
+  // A sysctl of the configuration overrides the kernel's initial value.
+  const argument = findArgument(/^ipv6\.disable=1$/) ??
+    (sysctl === undefined &&
+      findArgument(/^(?:ipv6|sysctl\.net\.ipv6\.conf\.(?:all|default))\.disable_ipv6=1$/));
+  const problem = "turns IPv6 off, which the tunnel to the server needs, also on an IPv4 network";
+  if (argument) return [`the kernel argument ${argument} ${problem}; remove it, and reboot`];
+  if (sysctl === undefined || sysctls.get(sysctl) === "0") return [];
+  return [`the sysctl ${sysctl} ${problem}; set it for single interfaces instead`];
+}
+
 /** Whether an installer is a distribution's plain one or an image factory's, on any mirror. */
 export function isStockInstaller(image: string): boolean {
   const path =

@@ -23,7 +23,13 @@ import { validateConfig } from "../validate/validate.ts";
 import { comparable, differences } from "./compare.ts";
 import type { SecretNames } from "./credentials.ts";
 import { type Edit, editsBetween } from "./edits.ts";
-import { findBootConfig, findForeignKms, findReplaced, whyNoPatch } from "./findings.ts";
+import {
+  findBootConfig,
+  findDisabledIpv6,
+  findForeignKms,
+  findReplaced,
+  whyNoPatch,
+} from "./findings.ts";
 import { type ClusterIdentity, identityOf } from "./identity.ts";
 import {
   type DerivedPatch,
@@ -203,7 +209,8 @@ function completePlan<M extends Loaded>(
     const refused = machine.edits.flatMap((edit) => whyNoPatch(edit) ?? []);
     const problems = refused.length > 0 ? refused : prove(machine, generated, contract)
       .map((message) => maskValues(message, [...secrets.values()]));
-    return { ...machine, generated, problems: [...problems, ...findForeignKms(machine.model)] };
+    const obstacles = [...findForeignKms(machine.model), ...findDisabledIpv6(machine)];
+    return { ...machine, generated, problems: [...problems, ...obstacles] };
   });
   return {
     ...cluster,

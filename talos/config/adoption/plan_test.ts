@@ -134,6 +134,12 @@ Deno.test("planAdoption() refuses disks that a KMS in the tunnel has sealed", ()
   assert.match(blocker?.message ?? "", /^machine.systemDiskEncryption.state.keys.0.kms.endpoint /);
 });
 
+Deno.test("planAdoption() refuses a node without IPv6", () => {
+  const patch = 'machine: {sysctls: {net.ipv6.conf.all.disable_ipv6: "1"}}';
+  const [blocker] = planOf([configOf("controlplane", [patch])]).blockers;
+  assert.match(blocker?.message ?? "", /disable_ipv6 turns IPv6 off, which the tunnel /);
+});
+
 Deno.test("planAdoption() reports a configuration that no patch reproduces", () => {
   const twice = configOf("controlplane", [], 11).replace(
     "    network: {}\n",
