@@ -11,7 +11,7 @@
  * - `--verbose` prints the output of passed tests too, as a run of one file does.
  * - `--slow` lists the slowest tests.
  * - `--list` prints the files in place of running them.
- * - `--save-durations` records the durations by which later runs start the longest files first.
+ * - `--save-durations` records the CPU times by which later runs start the longest files first.
  *
  * @module
  */
@@ -82,7 +82,7 @@ interface Options {
 interface JobResult extends Totals {
   readonly job: Job;
   readonly cases: readonly TestCase[];
-  readonly seconds: number;
+  readonly cpuSeconds: number;
 }
 
 function parseArguments(args: readonly string[]): Options {
@@ -147,6 +147,7 @@ function environmentOf({ files }: Job, { seed, tiers }: Options): Record<string,
     BATUTA_SEED: String(seed),
     ...tiers?.includes("full") ? { BATUTA_FULL: "1" } : {},
     BATUTA_WITHOUT_FULL_TIER: tiers === undefined || tiers.includes("full") ? "0" : "1",
+    BATUTA_WITHOUT_RELEASE_TIER: tiers === undefined || tiers.includes("release") ? "0" : "1",
     ...SERVER_ENVIRONMENT,
     ...files.some((file) => file.startsWith("tests/install/"))
       ? {}
@@ -204,7 +205,7 @@ async function runJob(
       `${cpu.toFixed(1).padStart(6)} s CPU ${String(cases.length).padStart(4)} tests  ${job.name}` +
       (deadline.aborted ? ` (stopped after ${deadlineMs / 1000} s)` : ""),
   );
-  return { job, cases, seconds, ...totals };
+  return { job, cases, cpuSeconds: cpu, ...totals };
 }
 
 /** Aborts when this program is asked to end: what it started has to be cleared away first. */
@@ -216,11 +217,14 @@ function interrupted(): AbortSignal {
   return stop.signal;
 }
 
-/** Keeps the durations of the files that still exist, and adds those that have passed. */
+/**
+ * Keeps the durations of the files that still exist, and adds those that have passed. They are CPU
+ * times, because the elapsed time mostly shows what else was running.
+ */
 function saveDurations(known: Record<string, number>, results: readonly JobResult[]): void {
   const passed = results.filter(({ failed }) => failed === 0);
   const measured = [...Map.groupBy(passed, ({ job }) => job.key)].map(([key, jobs]) => {
-    const longest = Math.max(...jobs.map(({ job, seconds }) => seconds / job.files.length));
+    const longest = Math.max(...jobs.map(({ job, cpuSeconds }) => cpuSeconds / job.files.length));
     return [key, Math.ceil(10 * longest) / 10] as const;
   });
   const entries = [...Object.entries(known), ...measured]

@@ -19,8 +19,8 @@ export interface Job {
 /** Loading a package's imports takes longer than most of its tests, so its files share one load. */
 const FILES_PER_GROUP = 32;
 
-/** The assumed durations of files that have not been measured, in seconds. */
-const GUESS = { unit: 0.5, required: 40, long: 200 };
+/** The assumed CPU times of files that have not been measured, in seconds. */
+const GUESS = { unit: 0.5, required: 10, long: 40 };
 
 function isUnit({ path, locks }: TestFile): boolean {
   return !/^(?:tests|\.\.)?\//.test(path) && locks.length === 0;
@@ -52,7 +52,7 @@ export function listUnmeasured(
 
 /**
  * Groups the unit tests of each package; all other files stay on their own. `durations` has the
- * seconds that one file took in an earlier run, by {@linkcode Job.key}.
+ * CPU seconds that one file took in an earlier run, by {@linkcode Job.key}.
  */
 export function planJobs(
   files: readonly TestFile[],

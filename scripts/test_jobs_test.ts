@@ -79,7 +79,7 @@ Deno.test("runJobs() uses a spare worker only after an idle sample, and no more 
 
 Deno.test("a file without a duration is listed, and starts early if its tier is long", () => {
   const files: TestFile[] = [file("base/a"), file("tests/b"), { ...file("tests/c"), tier: "full" }];
-  const durations = { "tests/b": 100 };
+  const durations = { "tests/b": 30 };
   deepStrictEqual(listUnmeasured(files, durations), ["tests/c"]);
   deepStrictEqual(planJobs(files, durations)[0]?.name, "tests/c");
 });

@@ -5,7 +5,8 @@ import { parse } from "yaml";
 import { runProgram } from "../../lab/services/daemon.ts";
 import { listMissingPrograms } from "../../lab/services/services.ts";
 import { ANY_STATUS, getIncarnation } from "../../soulstack/keeper/store/incarnations.ts";
-import { type Recording, recordingTest } from "../../lib/base/testing_recordings.ts";
+import { type Recording } from "../../lib/base/testing_recordings.ts";
+import { storedDataTest } from "../state/release.ts";
 import { succeeds } from "./agents.ts";
 import { startStack } from "./harness.ts";
 import { assertSameReply, project } from "./old_database.ts";
@@ -33,9 +34,10 @@ async function compareReply(
   await assertSameReply(admin, name, input, parse(recording.read(`expected/${file}.yaml`)));
 }
 
-recordingTest(
+storedDataTest(
   "the Keeper's database of 0.1.0 opens whole",
-  "data/released/77459a4/keeper",
+  "0.1.0",
+  "keeper",
   async (recording, t) => {
     const missing = listMissingPrograms().join(", ");
     if (missing) return void await t.step({ name: `needs ${missing}`, ignore: true, fn() {} });
@@ -73,15 +75,16 @@ recordingTest(
 
 /** Each later recording, with the run whose output it has. */
 const RECORDED = [
-  ["0.2.0", "23b901b7", "01MAXPWYY88N0RXQVRNNWK3T8P"],
-  ["0.3.0", "2f9d4277", "01MB3K3RX1QN4ZE331W21QGX02"],
-  ["0.4.0", "e11197b1", "01MB7F503TRZ95HBHSSN9TN0S8"],
-];
+  ["0.2.0", "01MAXPWYY88N0RXQVRNNWK3T8P"],
+  ["0.3.0", "01MB3K3RX1QN4ZE331W21QGX02"],
+  ["0.4.0", "01MB7F503TRZ95HBHSSN9TN0S8"],
+] as const;
 
-for (const [version, commit, apply_id] of RECORDED) {
-  recordingTest(
+for (const [version, apply_id] of RECORDED) {
+  storedDataTest(
     `the Keeper's database of ${version} opens whole`,
-    `data/released/${commit}/keeper`,
+    version,
+    "keeper",
     async (recording, t) => {
       const missing = listMissingPrograms().join(", ");
       if (missing) return void await t.step({ name: `needs ${missing}`, ignore: true, fn() {} });
@@ -124,9 +127,10 @@ for (const [version, commit, apply_id] of RECORDED) {
   );
 }
 
-recordingTest(
+storedDataTest(
   "the tasks that a Keeper of 0.4.0 left pending run once",
-  "data/released/e11197b1/keeper",
+  "0.4.0",
+  "keeper",
   async (recording, t) => {
     const missing = listMissingPrograms().join(", ");
     if (missing) return void await t.step({ name: `needs ${missing}`, ignore: true, fn() {} });
@@ -172,9 +176,10 @@ recordingTest(
   },
 );
 
-recordingTest(
+storedDataTest(
   "the journal of a Keeper of 0.5.0 opens, and its work runs once",
-  "data/released/33d53ab5/keeper",
+  "0.5.0",
+  "keeper",
   async (recording, t) => {
     const missing = listMissingPrograms().join(", ");
     if (missing) return void await t.step({ name: `needs ${missing}`, ignore: true, fn() {} });
@@ -230,9 +235,10 @@ recordingTest(
   },
 );
 
-recordingTest(
+storedDataTest(
   "the Keeper's database of 0.6.0 opens whole",
-  "data/released/8d8cb508/keeper",
+  "0.6.0",
+  "keeper",
   async (recording, t) => {
     const missing = listMissingPrograms().join(", ");
     if (missing) return void await t.step({ name: `needs ${missing}`, ignore: true, fn() {} });

@@ -10,7 +10,6 @@ import { match, ok, rejects } from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { startServerProcess } from "../support/server_process.ts";
-import { WITH_FULL_TIER } from "../support/full_tier.ts";
 import {
   checkOpensWithoutLoss,
   checkServerStarts,
@@ -38,7 +37,7 @@ async function goForthAndBack(source: string, stored: StoredState): Promise<void
   match(await run(source, ...programOf(source), ...lab), /machines/);
 }
 
-for (const release of WITH_FULL_TIER ? [FIRST_RELEASE, LATEST_RELEASE] : [LATEST_RELEASE]) {
+for (const release of [FIRST_RELEASE, LATEST_RELEASE]) {
   await releaseTest(release, async (source, t) => {
     const stored = await recordState(release, source, "sqlite");
     await t.step("opens without loss", () => checkOpensWithoutLoss(stored));

@@ -6,13 +6,13 @@
 import { fileURLToPath } from "node:url";
 import { ROOT } from "../../scripts/tree.ts";
 import { hasProgram, runProgram } from "../support/run_program.ts";
-import { RELEASES } from "./release.ts";
-import { recordingTest } from "../../lib/base/testing_recordings.ts";
+import { storedDataTest } from "./release.ts";
 
 for (const release of ["0.4.0", "0.5.0", "0.6.0"] as const) {
-  recordingTest(
+  storedDataTest(
     `the half-finished rollouts of ${release} go on`,
-    `data/released/${RELEASES[release]}/sqlite`,
+    release,
+    "sqlite",
     async (recording, t) => {
       await t.step({
         name: "with the recorded machines",

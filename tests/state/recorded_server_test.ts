@@ -16,7 +16,7 @@ import { assertShown } from "../support/manual_output.ts";
 import { freeUdpPort } from "../support/ports.ts";
 import { type Secured, startSecured } from "../support/secured_server.ts";
 import { batutaIn, makeHome } from "../support/sign_in_server.ts";
-import { RELEASES } from "./release.ts";
+import { isTested, RELEASES } from "./release.ts";
 
 const KEY = new TextEncoder().encode("batuta-state-of-a-released-main!");
 
@@ -124,7 +124,7 @@ function listReleases(): Set<string> {
   return new Set([...Object.values(RELEASES), ...recorded]);
 }
 
-for (const release of listReleases()) {
+for (const release of listReleases().values().filter(isTested)) {
   recordingTest(
     `the audit log, the events and the credentials of ${release} are kept`,
     `data/released/${release}/sqlite`,

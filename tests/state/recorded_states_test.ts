@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { ctl, type ServerProcess } from "../support/server_process.ts";
 import { checkOpensWithoutLoss, checkServerStarts } from "../support/stored_state.ts";
 import { type Recording, recordingTest } from "../../lib/base/testing_recordings.ts";
+import { FIRST_RELEASE, isTested } from "./release.ts";
 
 /** The encryption key of all recorded states. It is used only for them. */
 const KEY = new TextEncoder().encode("batuta-state-of-a-released-main!");
@@ -42,7 +43,7 @@ async function checkExtras(server: ServerProcess, extra: URL, release: string): 
 }
 
 async function checkReleases(states: Recording, t: Deno.TestContext): Promise<void> {
-  for (const release of states.list("")) {
+  for (const release of states.list("").filter(isTested)) {
     for (const kind of ["sqlite", "kv"] as const) {
       if (!states.has(`${release}/${kind}`)) continue;
       const stored = { kind, folder: states.url(`${release}/${kind}/`), key: KEY };
@@ -62,10 +63,12 @@ async function checkReleases(states: Recording, t: Deno.TestContext): Promise<vo
   }
 }
 
-recordingTest("a state of format 1 is kept", "data/states", (states, t) => {
-  ok(states.has("6ce3ff6/sqlite") && states.has("6ce3ff6/kv"), "the first release is among them");
-  return checkReleases(states, t);
-});
+if (isTested(FIRST_RELEASE)) {
+  recordingTest("a state of format 1 is kept", "data/states", (states, t) => {
+    ok(states.has("6ce3ff6/sqlite") && states.has("6ce3ff6/kv"), "the first release is among them");
+    return checkReleases(states, t);
+  });
+}
 
 recordingTest("the states of later formats are kept", "data/released", (states, t) => {
   ok(states.has("77459a4/sqlite"), "format 3 is among them");

@@ -4,6 +4,7 @@
 
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
+import { recordingTest } from "../../lib/base/testing_recordings.ts";
 import { ROOT } from "../../scripts/tree.ts";
 
 /** The commit of each release, from the oldest to the latest. */
@@ -22,6 +23,22 @@ export const FIRST_RELEASE = "6ce3ff6";
 /** The release from which most servers are upgraded. */
 export const LATEST_RELEASE: string = Object.values(RELEASES).at(-1) ?? FIRST_RELEASE;
 
+/** Whether this run tests a release. Those before the latest are in the tier `release`. */
+export function isTested(commit: string): boolean {
+  return commit === LATEST_RELEASE || Deno.env.get("BATUTA_WITHOUT_RELEASE_TIER") !== "1";
+}
+
+/** Registers a test of the data that a release has stored, in a folder of its recording. */
+export function storedDataTest(
+  name: string,
+  release: keyof typeof RELEASES,
+  folder: string,
+  test: Parameters<typeof recordingTest>[2],
+): void {
+  const commit = RELEASES[release];
+  if (isTested(commit)) recordingTest(name, `data/released/${commit}/${folder}`, test);
+}
+
 /** The command that runs `batuta` from the sources of a release. */
 export function programOf(source: string): readonly [string, ...string[]] {
   return [Deno.execPath(), "run", "-A", `--config=${source}/deno.json`, `${source}/main.ts`];
@@ -38,6 +55,7 @@ export async function releaseTest(
   test: (source: string, t: Deno.TestContext) => Promise<void>,
   subject = "a state",
 ): Promise<void> {
+  if (!isTested(commit)) return;
   const ignore = await run(ROOT, "git", "cat-file", "-e", commit).then(() => false, () => true);
   const name = `${subject} of release ${commit}${ignore ? " (skipped: git does not have it)" : ""}`;
   Deno.test(name, { ignore }, async (t) => {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier full
+// @tier release
 
 // Release 0.5.0 takes a worker out of service. Its client then goes on against this server.
 

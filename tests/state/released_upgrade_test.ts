@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier full
+// @tier release
 
 // Release 0.5.0 begins a Talos upgrade, and is replaced while the second of three workers is upgraded.
 
