@@ -3,6 +3,7 @@
 // Tests API operations, repair and the etcd audit on three control planes and a spare machine.
 
 import assert from "node:assert/strict";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { findResource, findResources, putResource } from "../../lib/cosi/typed.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import { MachineOperationService } from "../../proto/gen/batuta/operations_pb.ts";
@@ -28,8 +29,6 @@ import {
 import { ctl, within } from "../support/server_process.ts";
 import { startSite } from "../support/site.ts";
 
-const IDLE_MS = 3_000;
-
 async function startControlPlanes(cleanup: AsyncDisposableStack) {
   const { server, state, world, startMachine } = await startSite(cleanup, 0);
   const port = server.apiPort;
@@ -44,16 +43,14 @@ async function startControlPlanes(cleanup: AsyncDisposableStack) {
   for (const { uuid } of [...planes, spare]) await untilInventoried(state, uuid);
   await createCluster(state, planes.map(({ uuid }) => uuid));
   await within(DEADLINE_MS, "the cluster is ready", () => isReady(state));
-  let idleSinceMs = Infinity;
-  // A machine whose reply to its first configuration was lost gets it again, in a rollout slot.
   await within(DEADLINE_MS, "no control plane is being changed", async () => {
-    const members = await findResources(state, ClusterMachineStatus);
+    // A slot follows a machine's request, so the requests are read first.
+    const configs = await findResources(state, ClusterMachineConfigStatus);
     const sets = await findResources(state, MachineSetSlots);
-    const isIdle = members.every(({ spec }) => spec.configUpToDate) &&
-      sets.every(({ spec }) => spec.slots.length === 0);
-    // The statuses and the slots lag behind a machine's request, so one reading proves nothing.
-    idleSinceMs = isIdle ? Math.min(idleSinceMs, Date.now()) : Infinity;
-    return Date.now() - idleSinceMs >= IDLE_MS;
+    return sets.every(({ spec }) => spec.slots.length === 0) &&
+      configs.every(({ spec }) =>
+        spec.clusterMachineConfigSha256 !== "" && spec.applyingSha256 === "" && !spec.slotRequest
+      );
   });
   const channel = createChannel({
     dial: (signal) => dialTcp({ hostname: "127.0.0.1", port, signal }),

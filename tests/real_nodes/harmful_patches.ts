@@ -115,21 +115,19 @@ export const WRONG_ROUTES: readonly Trial[] = [{
   patch: link(`routes: [{network: ${DATABASE_HOSTS.store}/32, gateway: ${WRONG_GATEWAY}}]`),
   failure: /acceptance\/store/,
   // A pod with a volume stays on its node, which may be the last.
-  reaches: 3,
+  reaches: "store",
 }];
 
 /** Each harms a node in a way that another part of the health gate must find. */
 export const NODE_FAULTS: readonly Trial[] = [
   { name: "no-arp", patch: sysctls({ "net.ipv4.conf.all.arp_ignore": "8" }), failure: /./ },
   { name: "wrong-cluster-dns", patch: kubelet("clusterDNS: [10.96.0.53]"), failure: /./ },
-  // A kubelet does not always reject its running pods when it restarts without room for them. With
-  // the risk accepted, the gate then has nothing to find on that node.
+  // A kubelet does not always reject its running pods when it restarts without room for them, so
+  // only the plan can stop this patch.
   {
     name: "all-cpu-reserved",
     patch: kubelet(`extraConfig: {systemReserved: {cpu: "${cpus().length}"}}`),
     plan: /insufficient cpu/,
-    failure: /./,
-    reaches: 3,
   },
   // The Node is NotReady for a few seconds between two renewals of its Lease.
   {

@@ -6,7 +6,7 @@ import { runScript } from "../../lab/node/namespaces.ts";
 import { systemClock } from "../../lib/base/clock.ts";
 import { findResources } from "../../lib/cosi/typed.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
-import type { RealCluster } from "./cluster.ts";
+import { type RealCluster, WORKERS } from "./cluster.ts";
 
 const POLL_MS = 1_000;
 
@@ -40,15 +40,20 @@ export function repeat(action: () => Promise<void>): AsyncDisposable {
   return { [Symbol.asyncDispose]: () => (stop.abort(), running) };
 }
 
-/** Counts the machines that get another configuration, even for a short time. */
+/** Counts the machines that get another configuration, even briefly, and finds the last one's address. */
 export async function trackConfigs(
   cluster: RealCluster,
-): Promise<AsyncDisposable & { count(): number }> {
+): Promise<AsyncDisposable & { count(): number; last(): string | undefined }> {
   const [before, changed] = [await readConfigs(cluster), new Set<number>()];
   const polling = repeat(async () => {
     for (const [at, hash] of (await readConfigs(cluster)).entries()) {
       if (hash !== before[at]) changed.add(at);
     }
   });
-  return { ...polling, count: () => changed.size };
+  const machines = await findResources(cluster.state, ClusterMachineConfigStatus);
+  const last = (): string | undefined => {
+    const id = machines[[...changed].at(-1) ?? NaN]?.metadata.id;
+    return WORKERS.find(({ uuid }) => uuid === id)?.address;
+  };
+  return { ...polling, count: () => changed.size, last };
 }

@@ -2,7 +2,8 @@
 
 /** Tries a harmful patch, which must be named in its plan or be rolled back. @module */
 
-import { deepStrictEqual, match, ok, rejects } from "node:assert/strict";
+import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { IN_NAMESPACE } from "../support/applications/deployment.ts";
 import { findResources } from "../../lib/cosi/typed.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { ConfigRollback } from "../../resources/config/config_rollback.ts";
@@ -22,8 +23,8 @@ export interface Trial extends Patch {
   readonly plan?: RegExp;
   /** The patch is rolled back for this failure. */
   readonly failure?: RegExp;
-  /** How many machines the patch may reach; one by default. */
-  readonly reaches?: number;
+  /** How many machines the patch may reach, one by default; or the application on the last one. */
+  readonly reaches?: number | string;
 }
 
 /** The step that tries the patch, and deletes it. */
@@ -87,7 +88,14 @@ export async function expectRollback(
     cluster,
     `stopped at machine ${changed.count()} after ${timing}, rolled back with ${pods.length} pods to restart (${cause})`,
   );
-  ok(changed.count() <= (trial.reaches ?? 1), "the patch has reached a further machine");
+  const { reaches = 1 } = trial;
+  if (typeof reaches === "number") {
+    ok(changed.count() <= reaches, "the patch has reached a further machine");
+  } else {
+    const field = "-o=jsonpath={.items[*].status.hostIP}";
+    const host = await cluster.kubectl(["get", IN_NAMESPACE, "pods", `-l=app=${reaches}`, field]);
+    strictEqual(changed.last(), host, `the patch has passed the node of ${reaches}`);
+  }
   match(cause, trial.failure ?? /./);
   requireRequests(requests);
   return requests;

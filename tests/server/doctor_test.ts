@@ -49,7 +49,7 @@ Deno.test(
     await using cleanup = new AsyncDisposableStack();
     const home = await makeHome(cleanup);
     const { bucket } = cleanup.use(await startMinio());
-    const { server, state, machines } = await startSite(cleanup, 3, {
+    const { server, state, machines, world } = await startSite(cleanup, 3, {
       versions: { [TALOS_VERSION]: ["1.34.1"], "1.13.9": ["1.34.1"], "1.14.0": ["1.34.1"] },
       settings: {
         // The doctor reports what these site policies leave to each cluster.
@@ -153,10 +153,22 @@ Deno.test(
       const [independence] = await listResources(state, ClusterIndependence);
       return verdictOf(independence?.spec) === "yes";
     });
+    // The upgrade's last drain can leave both CoreDNS replicas on one node.
+    const { pods } = world.cluster([...world.clusters().keys()].find(Boolean) ?? "");
+    const replicas = pods.list().filter(({ workload }) => workload === "coredns");
+    if (new Set(replicas.map(({ node }) => node)).size === 1) {
+      await within(DEADLINE_MS, "a replica is named", async () => {
+        const [, pod] = /delete pod (\S+)/.exec((await ctl(server, "doctor"))[1]) ?? [];
+        return pod !== undefined && pods.evict("kube-system", pod).kind === "evicted";
+      });
+    }
+    await within(
+      2 * DEADLINE_MS,
+      "the server has seen the replicas on two nodes",
+      async () => (await findResource(state, ClusterDnsStatus, CLUSTER))?.spec.sharedNode === "",
+    );
     const [last, text] = await ctl(server, "doctor");
-    // The upgrade's last drain leaves both CoreDNS replicas on one node, which the server sees at
-    // its next poll. tests/kubernetes/coredns_test.ts follows that advice.
-    match(text, /^No findings\n|\(CoreDNSOnOneNode\)\n[^]*\nFindings: 1,/);
+    match(text, /^No findings\n/);
     match(text, /^Boots without the server: yes \(one\)/m);
     strictEqual(last, 0);
   },
