@@ -75,9 +75,10 @@ Deno.test("a change that takes effect later is tested on one machine of the clus
     const stops = all.map((each) =>
       each.onChange(() => void (has(text)(each) && reached.add(each)))
     );
-    await site.patch("500-bad", document(fields));
-    // The risk check knows the kubelet's port.
-    if (text === "NetworkRuleConfig") await approveRisk(site.server);
+    // The risk check knows the kubelet's port. Closing it is harmless on the only control plane.
+    const isFirewall = text === "NetworkRuleConfig";
+    await site.patch("500-bad", document(fields), isFirewall ? "workers" : undefined);
+    if (isFirewall) await approveRisk(site.server);
     let failure = "";
     await within(DEADLINE_MS, `${text} fails`, async () => !!(failure = await findFailure() ?? ""));
     await site.revert("500-bad");
