@@ -43,6 +43,8 @@ export interface KubernetesPod {
   /** A static pod, of which the API has only a mirror pod. */
   readonly isStatic: boolean;
   readonly isTerminating: boolean;
+  /** When the grace period of a terminating pod ends; else 0. */
+  readonly deletionMs: number;
   readonly labels: Readonly<Record<string, string>>;
   readonly priority: number;
   /** The names of its PersistentVolumeClaims. */
@@ -180,6 +182,7 @@ export function readPod(object: Tree): KubernetesPod {
     images: asTrees(containers).map(({ image }) => asText(image)),
     isStatic: "kubernetes.io/config.mirror" in asTree(metadata.annotations),
     isTerminating: asText(metadata.deletionTimestamp) !== "",
+    deletionMs: Date.parse(asText(metadata.deletionTimestamp)) || 0,
     labels: readLabels(object),
     priority: typeof priority === "number" ? priority : 0,
     claims: asTrees(volumes).flatMap(({ name, ephemeral, persistentVolumeClaim }) =>

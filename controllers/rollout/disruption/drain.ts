@@ -54,6 +54,8 @@ export interface Drain {
   readonly isStrict: boolean;
   /** No other node can take the pods, so a strict drain leaves those that refuse, and the storage. */
   readonly isOnlyNode: boolean;
+  /** The drain timeout also cuts a pod's grace period short. */
+  readonly endsOnTimeout?: boolean;
   readonly podSelector: string | undefined;
   /** The UIDs of the pods to wait for; absent until they are listed. */
   readonly pods: readonly string[] | undefined;
@@ -72,6 +74,9 @@ export interface DrainRound {
 
 /** The highest priority of a user's PriorityClass, which Longhorn has. The system classes are above. */
 const CRITICAL_PRIORITY = 1_000_000_000;
+
+/** The drain timeout covers the last part of a grace period, and the whole of a usual one, in ms. */
+const LONG_GRACE_MS = 60_000;
 
 /** Cordons or uncordons a node. A node that does not exist is not an error. */
 export async function setCordoned(
@@ -139,6 +144,14 @@ export async function drainRound(
   }
   const left = (await list()).filter(({ uid }) => next.some((pod) => pod.uid === uid));
   if (left.length + held.length === 0) return { pods, isDone: false };
+  // No drain times out while it waits for a replica.
+  const inGrace = left.filter(({ deletionMs }) => deletionMs - drain.nowMs > LONG_GRACE_MS);
+  if (inGrace.length > 0 && !drain.endsOnTimeout) {
+    const detail = `evicted pods are within their grace period: ${
+      listedNames(inGrace.map(nameOf))
+    }`;
+    return { pods, isDone: false, blocker: DisruptionReason.WaitingForReplicas(detail) };
+  }
   const message = left.length > 0
     ? `evicted pods have not terminated: ${listedNames(left.map(nameOf))}`
     : `critical pods wait until a new pod of their owner is ready: ${

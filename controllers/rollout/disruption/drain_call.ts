@@ -37,7 +37,7 @@ export async function drainNode(
     if (record.cordoned && mayBeCordoned) await setCordoned(kubernetes, node, false, signal);
     return { pods: [], hasListedPods: false, ...blockerOf(wait) };
   }
-  const { isStrict = true, onlyEvicts = false } = drain ?? {};
+  const { isStrict = true, onlyEvicts = false, endsOnTimeout = false } = drain ?? {};
   // A shutdown also ends the pods that the drain leaves.
   const owners = new Set(record.owners);
   const listLeavingPods: DrainPort["listLeavingPods"] = async (...request) => {
@@ -48,6 +48,7 @@ export async function drainNode(
   const { pods, isDone, blocker } = await drainRound({ ...kubernetes, listLeavingPods }, {
     node,
     isStrict,
+    endsOnTimeout,
     isOnlyNode: record.isOnlyNode,
     wait,
     podSelector: settings.drainPodSelector,

@@ -25,7 +25,12 @@ export function drainRulesOf(situation: Situation): DrainRules {
   const isRemoval = record.purpose === Purpose.REMOVAL;
   const onlyEvicts = isRemoval ? record.isBroken : isOffAfterDrain(situation);
   const isStrict = (drainMode !== "basic" || isRemoval && hasChecks) && !onlyEvicts;
-  return { onlyEvicts, isStrict, ...isCordonRequested(situation) && { keepsCordon: true } };
+  return {
+    onlyEvicts,
+    isStrict,
+    ...isCordonRequested(situation) && { keepsCordon: true },
+    ...endOfDrain(situation).onTimeout === "proceed" && { endsOnTimeout: true },
+  };
 }
 
 /** Records when the last call has ended a wait for a replica. */

@@ -185,6 +185,15 @@ Deno.test("a critical pod waits while another of its owner terminates", async ()
   deepStrictEqual(node.evicted, []);
 });
 
+Deno.test("a long grace period is no delay of the drain, unless its timeout is an override", async () => {
+  const { round, change } = nodeWith("loki");
+  change("loki", { isTerminating: true, deletionMs: NOW + 4_800_000 });
+  const codeOf = async (options: Partial<Drain>) => (await round(options)).blocker?.code;
+  strictEqual(await codeOf({ nowMs: NOW + 4_000_000 }), "WaitingForReplicas");
+  strictEqual(await codeOf({ nowMs: NOW + 4_800_000 }), "DrainingNode");
+  strictEqual(await codeOf({ endsOnTimeout: true }), "DrainingNode");
+});
+
 Deno.test("a drain does not hide that its node was uncordoned after the pods were listed", async () => {
   const { node, drain } = nodeWith("stuck");
   await drain();

@@ -171,7 +171,7 @@ Deno.test("a drain is strict by its mode or before a checked wipe, and a broken 
   const cases: readonly (readonly [Facts, string])[] = [
     [{}, "isStrict"],
     [{ ...BASIC, ...REBOOT, hasChecks: true }, ""],
-    [{ ...BASIC, ...REMOVAL }, ""],
+    [{ ...BASIC, ...REMOVAL }, "endsOnTimeout"],
     [{ ...BASIC, ...REMOVAL, hasChecks: true }, "isStrict"],
     [{ ...REMOVAL, ...BROKEN }, "onlyEvicts"],
     [{ ...DRAIN, ...BROKEN }, "isStrict"],

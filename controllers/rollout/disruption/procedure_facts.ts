@@ -60,6 +60,8 @@ export interface DrainRules {
   readonly onlyEvicts: boolean;
   /** The node stays cordoned even while a replica has stopped the drain. */
   readonly keepsCordon?: boolean;
+  /** The operation goes on after the drain timeout. */
+  readonly endsOnTimeout?: boolean;
 }
 
 /** A call to Kubernetes or Talos, whose result updates the record. */
