@@ -61,6 +61,8 @@ export interface NodeWorkloads {
   readonly pods: readonly NodePod[];
   /** The requested DaemonSets that are unready on most nodes, and applications on all. */
   readonly downElsewhere: readonly string[];
+  /** The requested applications that have ready pods only on other nodes. */
+  readonly readyElsewhere: readonly string[];
 }
 
 /** Reads the object at an API path; `undefined` if there is none. */
@@ -109,7 +111,7 @@ export async function readNodeWorkloads(
     const { desiredNumberScheduled = 0, numberReady = 0 } = asTree(found?.status);
     if (2 * Number(numberReady) < Number(desiredNumberScheduled) - 1) downElsewhere.push(id);
   }
-  downElsewhere.push(...await listDownElsewhere(find, pods, applications));
+  const { down, ready } = await readOtherReplicas(find, pods, applications);
   return {
     node: placed,
     pressure: readPressure(node),
@@ -124,25 +126,28 @@ export async function readNodeWorkloads(
     allocatable,
     osImage: asText(valueAt(node, "status", "nodeInfo", "osImage")),
     pods,
-    downElsewhere,
+    downElsewhere: [...downElsewhere, ...down],
+    readyElsewhere: ready,
   };
 }
 
-async function listDownElsewhere(
+async function readOtherReplicas(
   find: FindObject,
   pods: readonly NodePod[],
   applications: readonly string[],
-): Promise<string[]> {
+): Promise<Record<"down" | "ready", string[]>> {
   const unready = [...Map.groupBy(pods, ({ application }) => application)]
     .filter(([id, own]) => applications.includes(id) && !own.some(({ isReady }) => isReady));
   const down: string[] = [];
+  const ready: string[] = [];
   for (const [id, own] of unready.slice(0, MAX_OWNER_READS)) {
     const path = own[0]?.ownerPath;
     const { replicas = 0, readyReplicas = 0 } = asTree(path && (await find(path))?.status);
     // The other unready replicas may be on changed nodes too.
     if (Number(readyReplicas) === 0 && Number(replicas) > own.length) down.push(id);
+    if (Number(readyReplicas) > 0) ready.push(id);
   }
-  return down;
+  return { down, ready };
 }
 
 /** Until a DaemonSet's pod is scheduled, only its affinity names its node. */

@@ -5,6 +5,7 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { CodedError } from "../../lib/base/errors.ts";
+import { findLastingFault, trackFaults } from "../../controllers/safety/evidence/lasting_faults.ts";
 import { readNodeWorkloads } from "../../adapters/kubernetes/node_workloads.ts";
 import { type Tree, valueAt } from "../../adapters/kubernetes/objects.ts";
 import type { KubernetesTarget } from "../../adapters/kubernetes/target.ts";
@@ -162,6 +163,27 @@ Deno.test("an application that worked on the node must be ready again", async ()
   const conditions = [{ type: "Ready", status: "False", lastTransitionTime: at(950) }];
   const client = web({ status: { ...CRASHING, conditions } });
   strictEqual(await found({}, { pods: client, isControlPlane: true }), "");
+});
+
+Deno.test("a failing readiness probe has a minute only while other replicas are ready", async () => {
+  const baseline = baselineOf(await evidenceOf({}, "new"));
+  ok(baseline);
+  const secondsOf = async (world: World): Promise<number> => {
+    const observation = { findings: [], instances: {}, heartbeat: "" };
+    const { findings } = withOutcomes(observation, await evidenceOf(world, baseline), baseline);
+    let [faults, second] = [trackFaults(new Map(), findings, {}, 0), 0];
+    while (second < 300 && !findLastingFault(faults, false)) {
+      faults = trackFaults(faults, findings, {}, 1_000 * ++second);
+    }
+    return second;
+  };
+  const all = [1, 2, 3, 4].map((n) => podOf(`${n}`, "a", { status: UNREADY }));
+  strictEqual(await secondsOf({ pods: web({ status: UNREADY }) }), 60);
+  strictEqual(await secondsOf({ pods: web({ status: CRASHING }) }), 30);
+  strictEqual(
+    await secondsOf({ pods: [...web({ status: UNREADY }), ...all], readyReplicas: 0 }),
+    30,
+  );
 });
 
 Deno.test("an outage elsewhere is no fault, and an unchanged node costs no list of all pods", async () => {

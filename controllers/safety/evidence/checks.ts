@@ -68,6 +68,8 @@ export interface Finding {
   readonly item?: string;
   /** A slow start looks the same. */
   readonly isStarting?: boolean;
+  /** Only the readiness probe of a pod fails, while its other replicas serve. */
+  readonly hasReadyReplicas?: boolean;
   /** A call failed, or an outage elsewhere explains the finding. The machine may well be healthy. */
   readonly isInconclusive?: boolean;
   /** The server has no session with the machine. */

@@ -7,6 +7,7 @@
  * @module
  */
 
+import { REPLICA_START_MS } from "../timers.ts";
 import type { Check, Finding } from "./checks.ts";
 
 /** A change has failed if an outcome check fails for this long. @limit Rollouts */
@@ -91,9 +92,13 @@ export function trackFaults(
 
 /** The oldest fault that has lasted. In a recovery, only a timeout ends the wait for a slow start. */
 export function findLastingFault(faults: Faults, isRecovering: boolean): Finding | undefined {
-  return faults.values().find(({ finding: { item, isStarting }, sinceMs, seenMs }) =>
-    isRecovering
-      ? item !== undefined && !isStarting && seenMs - sinceMs >= LASTING_IN_RECOVERY_MS
-      : seenMs - sinceMs >= (item === undefined ? UNREADY_MS : LASTING_MS)
+  return faults.values().find(({ finding, sinceMs, seenMs }) =>
+    seenMs - sinceMs >= allowedMs(finding, isRecovering)
   )?.finding;
+}
+
+function allowedMs({ item, isStarting, hasReadyReplicas }: Finding, isRecovering: boolean): number {
+  if (isRecovering) return item === undefined || isStarting ? Infinity : LASTING_IN_RECOVERY_MS;
+  if (item === undefined) return UNREADY_MS;
+  return hasReadyReplicas ? REPLICA_START_MS : LASTING_MS;
 }

@@ -85,7 +85,7 @@ function isApplication({ application, phase }: NodePod): boolean {
 
 /** The applications that worked on the node, and have only unready pods there now. */
 export function findUnready(
-  { pods, node, downElsewhere }: NodeWorkloads,
+  { pods, node, downElsewhere, readyElsewhere }: NodeWorkloads,
   { before, ranBefore, isControlPlane, machineMs }: WorkloadContext,
 ): Fault[] {
   // A pod may need another that was evicted, and that can return only after the uncordon.
@@ -102,7 +102,9 @@ export function findUnready(
     const isInconclusive = isDown || !ranBefore(pod) || awaitsProbe(pod, machineMs);
     const message = `pod ${pod.name} is not ready` + (pod.reason && ` (${pod.reason})`) +
       (isDown ? ", like the replicas on other nodes" : "");
-    return { item, message, isInconclusive, isStarting: STARTING.includes(pod.reason) };
+    const isStarting = STARTING.includes(pod.reason);
+    const hasReadyReplicas = pod.reason === "" && readyElsewhere.includes(item);
+    return { item, message, isInconclusive, isStarting, hasReadyReplicas };
   });
 }
 
