@@ -2,8 +2,9 @@
 
 /** Runs a Kubernetes Job and reports whether it succeeded. @module */
 
+import { codeOf } from "../../lib/base/errors.ts";
 import type { CallOptions, KubernetesCaller } from "./caller.ts";
-import { asText, asTree, asTrees, parseTree } from "./objects.ts";
+import { asText, asTree, asTrees, parseTree, type Tree } from "./objects.ts";
 import { assertSuccess, MAX_REASON } from "./api_errors.ts";
 import type { KubernetesTarget } from "./target.ts";
 
@@ -86,14 +87,11 @@ export function jobCalls(caller: Pick<KubernetesCaller, "call">): JobCalls & Job
       if (asTree(labels)[LABEL_RUN] === run.mark) {
         if (end === undefined) return result;
         if (end.type === "Complete" && run.keepsPassed) return { kind: "passed" };
-        const selector = encodeURIComponent(`batch.kubernetes.io/controller-uid=${asText(uid)}`);
-        result = end.type === "Complete" ? { kind: "passed" } : {
-          kind: "failed",
-          reason: (asText(end.message) || "the job has failed").slice(0, MAX_REASON),
-          output: terminationMessage(
-            await call("GET", `/api/v1/${namespace}/pods?labelSelector=${selector}`),
-          ),
-        };
+        const list = async (path: string) =>
+          asTrees((await call("GET", `/api/v1/${namespace}/${path}`))?.items);
+        result = end.type === "Complete"
+          ? { kind: "passed" }
+          : await readFailure(list, asText(uid), end);
       }
       await call("DELETE", `${jobs}/${run.name}?propagationPolicy=Background`);
       return result;
@@ -128,8 +126,28 @@ function completed({ namespace, name, mark, object }: JobRun): unknown {
   };
 }
 
-function terminationMessage(pods: unknown): string {
-  const messages = asTrees(asTree(pods).items)
+async function readFailure(
+  list: (path: string) => Promise<readonly Tree[]>,
+  uid: string,
+  condition: Tree,
+): Promise<JobResult> {
+  const ofJob = encodeURIComponent(`batch.kubernetes.io/controller-uid=${uid}`);
+  const pods = await list(`pods?labelSelector=${ofJob}`);
+  // Only an Event says why admission or a quota has refused the pod.
+  const ofRefusal = encodeURIComponent(`involvedObject.uid=${uid},reason=FailedCreate`);
+  const refusals = pods.length > 0
+    ? []
+    : await list(`events?fieldSelector=${ofRefusal}`).catch((error) => {
+      if (codeOf(error) !== "permissionDenied") throw error;
+      return [];
+    });
+  const causes = [condition.message, refusals.at(-1)?.message].map(asText).filter(Boolean);
+  const reason = (causes.join(": ") || "the job has failed").slice(0, MAX_REASON);
+  return { kind: "failed", reason, output: terminationMessage(pods) };
+}
+
+function terminationMessage(pods: readonly Tree[]): string {
+  const messages = pods
     .flatMap(({ status }) => asTrees(asTree(status).containerStatuses))
     .map(({ state }) => asText(asTree(asTree(state).terminated).message).trim());
   return (messages.findLast((message) => message !== "") ?? "").slice(0, MAX_OUTPUT);

@@ -100,6 +100,20 @@ async function failsAJob(caller: KubernetesCaller, target: KubernetesTarget): Pr
   });
   deepStrictEqual(await run("now"), { kind: "failed", reason: "limit", output: "degraded" });
   strictEqual((await read()).status, 404);
+
+  await run("refused");
+  const { uid } = JSON.parse((await read()).text).metadata;
+  await write(caller, target, "POST", "/api/v1/namespaces/default/events", {
+    metadata: { name: "refusal" },
+    involvedObject: { kind: "Job", namespace: "default", name: "check", uid },
+    reason: "FailedCreate",
+    message: "violates PodSecurity",
+  });
+  await write(caller, target, "PATCH", `${path}/status`, {
+    status: { startTime: new Date().toISOString(), conditions },
+  });
+  const reason = "limit: violates PodSecurity";
+  deepStrictEqual(await run("refused"), { kind: "failed", reason, output: "" });
 }
 
 async function refusesMisspelledJobs(
