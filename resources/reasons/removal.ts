@@ -18,7 +18,9 @@ export const RemovalReason = defineReasons({
     description:
       "The API server refuses to evict a pod, for example because an admission webhook " +
       "denies it or the pod has two PodDisruptionBudgets.",
-    nextStep: "Fix the cause that the API server names, or delete the pod.",
+    nextStep:
+      "Fix the cause that the API server names. If an operator such as KubeVirt or Strimzi is moving " +
+      "the pod, wait for it, and do not delete the pod.",
   },
   DrainingNode: {
     severity: "progress",
