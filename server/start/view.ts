@@ -3,6 +3,8 @@
 /** Creates the gRPC view and preview services for the web interface. @module */
 
 import { systemClock } from "../../lib/base/clock.ts";
+import { peekResource } from "../../lib/cosi/typed.ts";
+import { findKubernetesTarget } from "../../controllers/shared/kubernetes_target.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import type { Service } from "../../lib/rpc/grpc/service.ts";
 import { readableChanges } from "../changes/history/readable.ts";
@@ -33,17 +35,23 @@ export function viewServices(
     >
     & Pick<MachineChannel, "logs">,
   sessions: MachineChannel["sessions"],
-  { watches }: KubernetesAccess,
+  { watches, api }: KubernetesAccess,
   preview: Previewer,
 ): Service[] {
   const options = { ...parts, clock: systemClock, log: context.log, signal: context.signal };
   const { config, configPath } = context;
   const usage = startUsageSampling(context, parts.state, sessions, watches, parts.logs.usage);
+  const listObjects: ViewOptions["doctor"]["listObjects"] = async (cluster, path, signal) => {
+    const target = await findKubernetesTarget(cluster, {
+      find: (type, id) => Promise.resolve(peekResource(parts.state, type, id)),
+    });
+    return target === undefined ? [] : await api.list(target, path, { signal });
+  };
   return [
     createViewService({
       ...options,
       fleet: sharedFleet(context, parts.state),
-      doctor: { config, configPath, expiries: expiriesOf(context, parts.state) },
+      doctor: { config, configPath, expiries: expiriesOf(context, parts.state), listObjects },
       usage,
       announcements: context.announcements,
       readableChanges,

@@ -10,6 +10,7 @@ import { EtcdBackupS3Config } from "../../../resources/backup/backup_store.ts";
 import { ServerBackupStatus } from "../../../resources/backup/server_backup.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { ClusterDrainStatus } from "../../../resources/maintenance/disruption.ts";
 import { NotificationTarget } from "../../../resources/notifications/notifications.ts";
 import { ClusterIndependence, verdictOf } from "../../../resources/risk/independence.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
@@ -27,6 +28,7 @@ import { checkExpiries } from "./expiry_check.ts";
 import type { DoctorFacts, Finding } from "./finding.ts";
 import { checkIndependence } from "./independence_check.ts";
 import { checkIgnoredKeys } from "./key_check.ts";
+import { checkPodBudgets } from "./pod_budget_check.ts";
 import { checkProblems } from "./problem_check.ts";
 import { checkNotifications, checkRecoveryKeys, checkServerBackups } from "./server_checks.ts";
 import { createVersionCheck } from "./version_check.ts";
@@ -60,6 +62,9 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
   if (!readsAll(ClusterMachineConfigStatus)) {
     skipped.push("the next boot of machines whose configuration you may not read");
   }
+  if (!readsAll(ClusterDrainStatus)) {
+    skipped.push("PodDisruptionBudgets of clusters in which you are no Operator");
+  }
   findings.push(
     ...checkPauses(facts),
     ...checkExpiries(facts),
@@ -90,6 +95,7 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
     await longLoops.pause();
   }
   findings.unshift(...checkProblems(facts, findings));
+  findings.push(...await checkPodBudgets(facts));
   findings.sort((a, b) => Number(b.isSerious) - Number(a.isSerious));
   return create(DiagnosisSchema, { findings, skipped, bootsWithoutServer });
 }

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { createState } from "../../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
 import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { putResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { JoinToken } from "../../../resources/link/join_token.ts";
@@ -36,7 +38,13 @@ async function setUp() {
   }));
   const facts = { state, config, configPath: "/a b/batuta.yaml", nowMs: 0, problems: [] };
   const run = (more: Partial<DoctorFacts> = {}) =>
-    diagnose({ ...facts, expiries: () => [], readsAll: () => true, ...more });
+    diagnose({
+      ...facts,
+      expiries: () => [],
+      readsAll: () => true,
+      listObjects: () => Promise.resolve([]),
+      ...more,
+    });
   const find = async (code: string, more: Partial<DoctorFacts> = {}) =>
     (await run(more)).findings.filter((finding) => finding.code === code);
   return { state, config, run, find };
@@ -191,6 +199,28 @@ Deno.test("diagnose() reports the findings of a survey, and its gaps", async () 
   for (const code of ["PodMTULowered", "SurveyIncomplete"]) {
     strictEqual((await find(code))[0]?.cluster, "prod", code);
   }
+});
+
+Deno.test("diagnose() names a PodDisruptionBudget that blocks a drain, or says that it cannot tell", async () => {
+  const { state, find } = await setUp();
+  const budget = {
+    metadata: { namespace: "shop", name: "db" },
+    status: { expectedPods: 1, desiredHealthy: 1 },
+  };
+  const listObjects: DoctorFacts["listObjects"] = (_cluster, path) =>
+    path.includes("cnpg")
+      ? Promise.reject(new CodedError("notFound", "no such kind"))
+      : Promise.resolve(path.endsWith("budgets") ? [budget] : []);
+  deepStrictEqual(await find("DrainBlockedByPDB", { listObjects }), [], "its API is not ready");
+  const spec = { kubernetesAPIReady: true, machines: { total: 3 } };
+  await putResource(state, ClusterStatus, { id: "prod", spec });
+  const [found] = await find("DrainBlockedByPDB", { listObjects });
+  match(`${found?.cluster} ${found?.message}`, /^prod PodDisruptionBudget shop\/db can never/);
+  deepStrictEqual(await find("DrainBlockedByPDB", { listObjects, readsAll: () => false }), []);
+  const [unknown] = await find("SurveyIncomplete", {
+    listObjects: () => Promise.reject(new CodedError("unavailable", "no answer")),
+  });
+  match(unknown?.message ?? "", /^not checked: PodDisruptionBudgets .*no answer/);
 });
 
 Deno.test("diagnose() reports each health check that protects nothing", async () => {

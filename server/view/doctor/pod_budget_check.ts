@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The doctor's findings for PodDisruptionBudgets that would block the next drain. @module */
+
+import { limitConcurrency } from "../../../lib/base/concurrency_limit.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { ClusterDrainStatus } from "../../../resources/maintenance/disruption.ts";
+import { DoctorReason } from "../../../resources/reasons/doctor.ts";
+import { RemovalReason } from "../../../resources/reasons/removal.ts";
+import { describeBlockingBudgets } from "../preview/pod_budgets.ts";
+import { type DoctorFacts, type Finding, findingOf } from "./finding.ts";
+
+/** All clusters together have this long to answer, in ms. */
+const LOOKUP_MS = 15_000;
+
+const PARALLEL_CLUSTERS = 8;
+
+/** Asks each cluster whose API is ready. The status of any other reports that. */
+export async function checkPodBudgets(
+  { state, readsAll, listObjects }: DoctorFacts,
+): Promise<Finding[]> {
+  const [signal, limit] = [AbortSignal.timeout(LOOKUP_MS), limitConcurrency(PARALLEL_CLUSTERS)];
+  const check = async (cluster: string): Promise<Finding[]> => {
+    try {
+      const texts = await describeBlockingBudgets((path) =>
+        listObjects(cluster, path, signal).catch((error) => {
+          if (codeOf(error) !== "notFound") throw error;
+          return [];
+        })
+      );
+      const nextStep = "Do that before the next reboot, upgrade or removal.";
+      return texts.map((text) =>
+        findingOf(RemovalReason.DrainBlockedByPDB(text), { cluster, nextStep })
+      );
+    } catch (error) {
+      if (codeOf(error) === undefined && !signal.aborted) throw error;
+      const text = `not checked: PodDisruptionBudgets (${formatError(error)})`;
+      return [
+        findingOf(DoctorReason.SurveyIncomplete(text), {
+          cluster,
+          nextStep: "Fix the error, and run the doctor again.",
+        }),
+      ];
+    }
+  };
+  const mayRead = (cluster: string): boolean =>
+    readsAll(ClusterDrainStatus) || peekResource(state, ClusterDrainStatus, cluster) !== undefined;
+  // A drain of an only node leaves the pods that a budget protects.
+  const asked = listResources(state, ClusterStatus).filter(({ metadata, spec }) =>
+    spec.kubernetesAPIReady && (spec.machines?.total ?? 0) > 1 && mayRead(metadata.id)
+  );
+  return (await Promise.all(asked.map(({ metadata }) => limit(() => check(metadata.id))))).flat();
+}
