@@ -13,6 +13,7 @@ import type { ConfigFacts } from "../talos/config/documents.ts";
 import { issueMachineServerCertificate } from "../talos/config/secrets/certificates.ts";
 import { CA_LIFETIME_MS, type CertificateAndKey, createCa } from "../talos/config/secrets/pki.ts";
 import { EtcdCluster } from "./etcd/cluster.ts";
+import type { KubernetesInterceptor } from "./kubernetes/messages.ts";
 import { NodeTable } from "./kubernetes/node_table.ts";
 import { ObjectTable } from "./kubernetes/objects.ts";
 import type { EncodedSpec } from "./resources/resource_store.ts";
@@ -80,6 +81,8 @@ export interface ClusterWorld {
   readonly nodes: NodeTable;
   readonly pods: PodTable;
   readonly objects: ObjectTable;
+  /** For benchmarks, which serve more objects than the tables can hold. */
+  intercept?: KubernetesInterceptor;
   /** The real control plane that replaces the emulated API, if its executables are available. */
   readonly real: RealCluster | undefined;
   /** Machines whose Kubernetes API answers, by machine ID. */

@@ -203,6 +203,7 @@ async function serveClient(
     certificate,
     authority: trustOf(boot),
     onRequest: (method) => countCall(core, method === "GET" ? "Kubernetes" : "KubernetesWrite"),
+    intercept: (request, next) => cluster.intercept?.(request, next) ?? next(),
     state: {
       nodes: cluster.nodes,
       pods: cluster.pods,

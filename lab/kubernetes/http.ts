@@ -6,6 +6,7 @@
  * @module
  */
 
+import { gzipSync } from "node:zlib";
 import type { ByteStream } from "../../lib/rpc/stream/stream.ts";
 import { writeAll } from "../../lib/rpc/stream/write_all.ts";
 
@@ -24,6 +25,10 @@ export interface HttpReply {
   readonly status: number;
   readonly contentType: string;
   readonly body: string | ReadableStream<string>;
+  /** The client accepts gzip. */
+  readonly mayCompress?: boolean;
+  /** Ends a stream after this time. */
+  readonly endsAfterMs?: number;
 }
 
 /** The reply that hands the connection to another protocol. */
@@ -38,6 +43,9 @@ export type HttpHandler = (request: HttpRequest) => HttpReply | HttpUpgrade;
 /** The size limits of a request's head and body, in bytes. */
 const MAX_HEAD = 16 * 1024;
 const MAX_BODY = 1 << 20;
+
+/** As in the real API server, only a longer reply is compressed. */
+const MIN_COMPRESSED = 128 * 1024;
 
 const REASONS: Readonly<Record<number, string>> = {
   200: "OK",
@@ -179,7 +187,7 @@ function asUtf8(bytes: string | undefined): string | undefined {
 
 async function writeReply(
   stream: ByteStream,
-  { status, contentType, body }: HttpReply,
+  { status, contentType, body, mayCompress, endsAfterMs }: HttpReply,
   keepAlive: boolean,
   isHead = false,
 ): Promise<void> {
@@ -191,14 +199,17 @@ async function writeReply(
       keepAlive && typeof body === "string" ? "" : "connection: close\r\n"
     }\r\n`;
   if (typeof body === "string") {
-    const bytes = encoder.encode(body);
-    await writeAll(stream, encoder.encode(head(`content-length: ${bytes.length}`)));
+    const isCompressed = mayCompress && body.length > MIN_COMPRESSED;
+    const bytes = isCompressed ? gzipSync(body, { level: 1 }) : encoder.encode(body);
+    const encoding = isCompressed ? "content-encoding: gzip\r\n" : "";
+    await writeAll(stream, encoder.encode(head(`${encoding}content-length: ${bytes.length}`)));
     if (!isHead) await writeAll(stream, bytes);
     return;
   }
   await writeAll(stream, encoder.encode(head("transfer-encoding: chunked")));
   const texts = body.getReader();
   const gone = untilEnd(stream).then(() => texts.cancel());
+  const timer = endsAfterMs && setTimeout(() => texts.cancel(), endsAfterMs);
   try {
     for (;;) {
       const { done, value } = await texts.read();
@@ -207,6 +218,7 @@ async function writeReply(
       await writeAll(stream, encoder.encode(`${length}\r\n${value}\r\n`));
     }
   } finally {
+    clearTimeout(timer);
     // Input was discarded during streaming, so the connection cannot be reused.
     stream.close();
     await texts.cancel();

@@ -33,6 +33,12 @@ export interface KubernetesReply {
   readonly execError?: string;
 }
 
+/** Answers a request in place of the emulated API, which `next` asks. */
+export type KubernetesInterceptor = (
+  request: KubernetesRequest,
+  next: () => KubernetesReply,
+) => KubernetesReply;
+
 /** Creates a JSON reply. */
 export function json(status: number, value: unknown): KubernetesReply {
   return { status, contentType: "application/json", body: JSON.stringify(value) };

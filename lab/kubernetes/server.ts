@@ -10,20 +10,21 @@ import type { CertificateAndKey } from "../../talos/config/secrets/pki.ts";
 import { answerExec } from "./exec_socket.ts";
 import { serveHttp } from "./http.ts";
 import { answerKubernetes, type KubernetesState } from "./api.ts";
-import { failure, type KubernetesUser } from "./messages.ts";
+import { failure, type KubernetesInterceptor, type KubernetesUser } from "./messages.ts";
 
 export interface KubernetesServerOptions {
   readonly certificate: CertificateAndKey;
   /** The CA of client certificates, PEM. */
   readonly authority: string;
   readonly state: KubernetesState;
+  readonly intercept?: KubernetesInterceptor;
   readonly onRequest?: (method: string) => void;
 }
 
 /** Serves a connection until either side ends it. Never rejects. */
 export async function serveKubernetes(
   stream: ByteStream,
-  { certificate, authority, state, onRequest }: KubernetesServerOptions,
+  { certificate, authority, state, intercept, onRequest }: KubernetesServerOptions,
 ): Promise<void> {
   try {
     const secure = await wrapTlsServer(stream, {
@@ -42,15 +43,23 @@ export async function serveKubernetes(
         return failure(403, "Forbidden", `User "${user.name}" cannot impersonate resource "users"`);
       }
       const groups = headers.get("impersonate-group")?.split("\n") ?? [];
-      const reply = answerKubernetes({
+      const request = {
         method,
         path,
         query: new URLSearchParams(query),
         user: user && name !== undefined ? { name, groups } : user,
         wantsTable: headers.get("accept")?.includes("as=Table") ?? false,
         body,
-      }, state);
-      return reply.status === 101 ? answerExec(headers, reply) : reply;
+      };
+      const next = () => answerKubernetes(request, state);
+      const reply = intercept?.(request, next) ?? next();
+      if (reply.status === 101) return answerExec(headers, reply);
+      const seconds = request.query.has("watch") ? Number(request.query.get("timeoutSeconds")) : 0;
+      return {
+        ...reply,
+        ...seconds > 0 && { endsAfterMs: 1_000 * seconds },
+        mayCompress: headers.get("accept-encoding")?.includes("gzip") ?? false,
+      };
     });
   } catch {
     // The TLS layer has already reported a failed handshake to the client.

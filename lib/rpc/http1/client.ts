@@ -8,6 +8,8 @@
  * @module
  */
 
+import { Buffer } from "node:buffer";
+import { gunzipSync } from "node:zlib";
 import { CodedError } from "../../base/errors.ts";
 import { FrameReader } from "../http2/frame_reader.ts";
 import type { ByteStream } from "../stream/stream.ts";
@@ -93,19 +95,43 @@ export function openHttpConnection(stream: ByteStream, host: string): HttpConnec
   };
 }
 
-/** The whole body as text. Throws `resourceExhausted` for one that is larger than allowed. */
-export async function readText({ body }: HttpResponse, maxBytes: number): Promise<string> {
+/**
+ * The whole body as text, decompressed if it is gzip. Throws `resourceExhausted` for one that is larger
+ * than allowed.
+ */
+export async function readText({ body, headers }: HttpResponse, maxBytes: number): Promise<string> {
+  if (headers.get("content-encoding") === "gzip") return await readGzipText(body, maxBytes);
   const decoder = new TextDecoder();
   let size = 0;
   let text = "";
   for await (const part of body) {
     size += part.length;
-    if (size > maxBytes) {
-      throw new CodedError("resourceExhausted", `The reply is larger than ${maxBytes} bytes`);
-    }
+    if (size > maxBytes) throw tooLarge(maxBytes);
     text += decoder.decode(part, { stream: true });
   }
   return text + decoder.decode();
+}
+
+async function readGzipText(body: HttpResponse["body"], maxBytes: number): Promise<string> {
+  const parts: Uint8Array[] = [];
+  let size = 0;
+  for await (const part of body) {
+    size += part.length;
+    if (size > maxBytes) throw tooLarge(maxBytes);
+    parts.push(part);
+  }
+  try {
+    return new TextDecoder().decode(
+      gunzipSync(Buffer.concat(parts), { maxOutputLength: maxBytes }),
+    );
+  } catch (error) {
+    if (error instanceof RangeError) throw tooLarge(maxBytes);
+    throw new CodedError("unavailable", "The reply is no valid gzip data", { cause: error });
+  }
+}
+
+function tooLarge(maxBytes: number): CodedError {
+  return new CodedError("resourceExhausted", `The reply is larger than ${maxBytes} bytes`);
 }
 
 async function readReplyHead(

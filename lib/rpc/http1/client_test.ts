@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
+import { Readable } from "node:stream";
+import { gzipSync } from "node:zlib";
 import { codeOf } from "../../base/errors.ts";
 import type { ByteStream } from "../stream/stream.ts";
 import { type HttpRequest, openHttpConnection, readText } from "./client.ts";
@@ -84,4 +86,16 @@ Deno.test("readText() rejects a body that exceeds the limit", async () => {
   const connection = openHttpConnection(streamOf(reply), "host:1");
   const response = await connection.send(REQUEST);
   await rejects(readText(response, 100), (error) => codeOf(error) === "resourceExhausted");
+});
+
+Deno.test("a gzip reply is decompressed, up to the size limit", async () => {
+  const read = (bytes: Uint8Array, maxBytes: number) => {
+    const headers = new Map([["content-encoding", "gzip"]]);
+    const body = Readable.from([bytes.subarray(0, 9), bytes.subarray(9)]);
+    return readText({ status: 200, headers, body }, maxBytes);
+  };
+  const text = "pod ".repeat(1_000);
+  strictEqual(await read(gzipSync(text), 4_000), text);
+  await rejects(read(gzipSync(text), 3_999), /larger than 3999 bytes/);
+  await rejects(read(gzipSync(text).subarray(0, 20), 4_000), /no valid gzip/);
 });
