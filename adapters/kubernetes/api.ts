@@ -23,7 +23,13 @@ import { type JobCalls, jobCalls, type JobValidation } from "./jobs.ts";
 import { type NodeEvidence, type NodeQuery, readNodeEvidence } from "./node_evidence.ts";
 import { type ProbePodCalls, probePodCalls } from "./probe_pod.ts";
 import { type NodeMetadataCalls, nodeMetadataCalls } from "./node_metadata.ts";
-import { listObjects, type ObjectEvent, watchObjects, type WatchOptions } from "./watch.ts";
+import {
+  asQuery,
+  listObjects,
+  type ObjectEvent,
+  watchObjects,
+  type WatchOptions,
+} from "./watch.ts";
 import {
   asText,
   asTree,
@@ -145,7 +151,7 @@ export function createKubernetesApi(caller: KubernetesCaller, clock: Clock): Kub
       );
     },
     list: async (target, path, options) =>
-      (await listObjects(caller, target, `${path}${path.includes("?") ? "&" : "?"}`, options))
+      (await listObjects(caller, target, asQuery(path), options))
         .objects,
     find: async (target, path, options) => {
       const reply = await caller.call(target, { method: "GET", target: path }, options);

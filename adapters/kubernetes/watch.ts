@@ -38,28 +38,57 @@ const PAUSE_MS = 1_000;
 /** The largest event that is read, in characters. */
 const MAX_EVENT = 4 * 1024 * 1024;
 
+/** One page of a list. */
+export interface Page {
+  readonly objects: readonly Tree[];
+  readonly version: string;
+  /** The token of the next page; empty for the last one. */
+  readonly next: string;
+}
+
+type ListOptions = CallOptions & Pick<WatchOptions, "isFromCache">;
+
+/** The path, ready for a further parameter. */
+export function asQuery(path: string): string {
+  return `${path}${path.includes("?") ? "&" : "?"}`;
+}
+
+/** Reads the page with this token, or the first one; `path` ends in `?` or `&`. */
+export async function readPage(
+  caller: Pick<KubernetesCaller, "call">,
+  target: KubernetesTarget,
+  path: string,
+  token: string,
+  { isFromCache, ...options }: ListOptions,
+): Promise<Page> {
+  const from = token
+    ? `&continue=${encodeURIComponent(token)}`
+    : isFromCache && "&resourceVersion=0";
+  const reply = await caller.call(target, {
+    method: "GET",
+    target: `${path}limit=${PAGE}${from || ""}`,
+    // The API server compresses only large replies. The tunnel costs more CPU than decompression.
+    headers: { "accept-encoding": "gzip" },
+  }, { timeoutMs: SLOW_CALL_MS, ...options });
+  assertSuccess(`read ${path.split("?", 1)[0]}`, target, reply);
+  const { items, metadata } = parseTree(reply.text);
+  const { resourceVersion, continue: next } = asTree(metadata);
+  return { objects: asTrees(items), version: asText(resourceVersion), next: asText(next) };
+}
+
 /** Reads a collection page by page; `path` ends in `?` or `&`. */
 export async function listObjects(
   caller: Pick<KubernetesCaller, "call">,
   target: KubernetesTarget,
   path: string,
-  { isFromCache, ...options }: CallOptions & Pick<WatchOptions, "isFromCache"> = {},
+  options: ListOptions = {},
 ): Promise<{ readonly objects: Tree[]; readonly version: string }> {
   const objects: Tree[] = [];
   for (let next = "";;) {
-    const from = next
-      ? `&continue=${encodeURIComponent(next)}`
-      : isFromCache && "&resourceVersion=0";
-    const page = `${path}limit=${PAGE}${from || ""}`;
-    const reply = await caller.call(target, { method: "GET", target: page }, {
-      timeoutMs: SLOW_CALL_MS,
-      ...options,
-    });
-    assertSuccess(`read ${path.split("?", 1)[0]}`, target, reply);
-    const list = parseTree(reply.text);
-    for (const item of asTrees(list.items)) objects.push(item);
-    next = asText(asTree(list.metadata).continue);
-    if (next === "") return { objects, version: asText(asTree(list.metadata).resourceVersion) };
+    const page = await readPage(caller, target, path, next, options);
+    for (const item of page.objects) objects.push(item);
+    next = page.next;
+    if (next === "") return { objects, version: page.version };
   }
 }
 
@@ -76,7 +105,11 @@ export async function* watchObjects(
     yield { kind: "all", objects: list.objects.splice(0) };
     let version = list.version || "0";
     while (version !== "" && !signal.aborted) {
-      version = yield* watchOnce(caller, target, path, version, signal);
+      const limit = AbortSignal.timeout(WATCH_SECONDS * 1_000 + GRACE_MS);
+      version = yield* watchOnce(caller, target, path, version, {
+        signal: AbortSignal.any([signal, limit]),
+        seconds: WATCH_SECONDS,
+      });
       await clock.sleep(PAUSE_MS, signal);
     }
   }
@@ -86,19 +119,16 @@ export async function* watchObjects(
  * Runs one watch. Returns the resource version to resume from, or an empty string if it has
  * expired.
  */
-async function* watchOnce(
-  caller: KubernetesCaller,
+export async function* watchOnce(
+  caller: Pick<KubernetesCaller, "stream">,
   target: KubernetesTarget,
   collection: string,
   from: string,
-  signal: AbortSignal,
-): AsyncGenerator<ObjectEvent, string, undefined> {
-  const bounded = AbortSignal.any([signal, AbortSignal.timeout(WATCH_SECONDS * 1_000 + GRACE_MS)]);
-  const query = `watch=1&allowWatchBookmarks=true&timeoutSeconds=${WATCH_SECONDS}`;
+  { signal, seconds }: { readonly signal: AbortSignal; readonly seconds: number },
+): AsyncGenerator<Exclude<ObjectEvent, { kind: "all" }>, string, undefined> {
+  const query = `watch=1&allowWatchBookmarks=true&timeoutSeconds=${seconds}`;
   const path = `${collection}${query}&resourceVersion=${encodeURIComponent(from)}`;
-  const response = await caller.stream(target, { method: "GET", target: path }, {
-    signal: bounded,
-  });
+  const response = await caller.stream(target, { method: "GET", target: path }, { signal });
   if (response.status !== 200) {
     // Reading the whole body releases the connection.
     const reply = { status: response.status, text: await readText(response, MAX_EVENT) };
@@ -117,7 +147,7 @@ async function* watchOnce(
       else if (event.type !== "BOOKMARK") yield { kind: "changed", object };
     }
   } catch (error) {
-    if (!bounded.aborted) throw error;
+    if (!signal.aborted) throw error;
   }
   return version;
 }

@@ -2,18 +2,22 @@
 
 /** Connects to the Kubernetes API, and notes the API servers that are down. @module */
 
-import { type Tree } from "../../adapters/kubernetes/objects.ts";
+import type { Collection, ListObjects } from "../../adapters/kubernetes/collections.ts";
 import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
 import { formatHostPort } from "../../lib/lang/host_port.ts";
 import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
-import { type KubernetesAccess, listCollection } from "../ctl/adoption/kubernetes_client.ts";
+import {
+  type KubernetesAccess,
+  listCollection,
+  listReduced,
+} from "../ctl/adoption/kubernetes_client.ts";
 
 const DIAL_TIMEOUT_MS = 5_000;
 
 /** The Kubernetes API of a cluster. */
 export interface KubernetesApi {
   /** Lists a Kubernetes collection once. Throws a `CodedError`. */
-  readonly list: (path: string) => Promise<readonly Tree[]>;
+  readonly list: ListObjects;
   /** At least one API server has answered. */
   readonly hasApi: boolean;
   /** The addresses at which an API server should listen, and that refuse connections. */
@@ -55,15 +59,17 @@ export async function connectKubernetes(
     firstAnswering(routes),
     Promise.all(expected.map(refuses)),
   ]);
-  const lists = new Map<string, Promise<readonly Tree[]>>();
+  const lists = new Map<unknown, Promise<unknown>>();
+  const once = <T>(key: unknown, list: (access: KubernetesAccess) => Promise<T>): Promise<T> =>
+    typeof route === "string"
+      ? Promise.reject(new CodedError("unavailable", route))
+      : lists.getOrInsertComputed(key, () => list(route)) as Promise<T>;
   return {
     hasApi: typeof route !== "string",
     refusing: expected.filter((_, index) => refusals[index]).map((each) => formatHostPort(each)),
-    list: (path) => {
-      if (typeof route === "string") return Promise.reject(new CodedError("unavailable", route));
-      const list = lists.get(path) ?? listCollection(route, path);
-      lists.set(path, list);
-      return list;
-    },
+    list: Object.assign((path: string) => once(path, (access) => listCollection(access, path)), {
+      reduced: <T>(collection: Collection<T>) =>
+        once(collection, (access) => listReduced(access, collection)),
+    }),
   };
 }

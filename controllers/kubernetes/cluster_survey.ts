@@ -2,7 +2,7 @@
 
 /** Stores the survey of each cluster, for automatic presets and for `doctor`. @module */
 
-import type { KubernetesApi } from "../../adapters/kubernetes/api.ts";
+import { type ListCalls, listerOf } from "../../adapters/kubernetes/collections.ts";
 import type { Clock } from "../../lib/base/clock.ts";
 import { type Controller, defineController } from "../../lib/cosi/controller.ts";
 import { narrowed, one, quiet } from "../../lib/cosi/inputs.ts";
@@ -27,7 +27,7 @@ function isSettled(survey: Survey | undefined): boolean {
 }
 
 export function clusterSurveyController({ kubernetes, clock }: {
-  readonly kubernetes: Pick<KubernetesApi, "list">;
+  readonly kubernetes: ListCalls;
   readonly clock: Pick<Clock, "nowMs">;
 }): Controller {
   // The list of all Deployments can take megabytes, and may cross a metered link.
@@ -48,7 +48,7 @@ export function clusterSurveyController({ kubernetes, clock }: {
       const ageMs = Math.abs(clock.nowMs() - (toolsReadMs.get(metadata.id) ?? -Infinity));
       const keepsTools = ageMs < TOOLS_MS && isSettled(current?.spec);
       const survey = await surveyCluster(
-        (path) => kubernetes.list(target, path, { signal }),
+        listerOf(kubernetes, target, { signal }),
         current?.spec,
         keepsTools,
       );

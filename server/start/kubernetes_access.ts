@@ -20,6 +20,7 @@ import {
   type KubernetesDialer,
 } from "../../adapters/kubernetes/caller.ts";
 import { ClusterWatches } from "../../adapters/kubernetes/cluster_watches.ts";
+import { CollectionCache } from "../../adapters/kubernetes/collection_cache.ts";
 import {
   createManifestApi,
   type ManifestApi,
@@ -78,8 +79,10 @@ export function openKubernetesAccess(
   cleanup.defer(() => watches.close());
   const nodes = new NodeWatches({ api, clock, markNode: (...mark) => watches.markNode(...mark) });
   cleanup.defer(() => nodes.close());
+  const cache = new CollectionCache(caller, clock);
+  cleanup.defer(() => cache.close());
   return {
-    api: { ...api, readNodeEvidence: nodes.readNodeEvidence },
+    api: { ...api, readNodeEvidence: nodes.readNodeEvidence, listReduced: cache.listReduced },
     watches,
     manifests: createManifestApi(caller, clock),
     findTarget,

@@ -2,6 +2,7 @@
 
 /** Reports what would block the drain of a node, or go down in it. @module */
 
+import { noneIfNotFound, withFallback } from "../../../adapters/kubernetes/collections.ts";
 import { isEvictedByDrain, matchesNodeTerm } from "../../../adapters/kubernetes/objects.ts";
 import { type LiveCluster } from "../live_cluster.ts";
 import {
@@ -23,13 +24,18 @@ import type { PlacementPod } from "../../../adapters/kubernetes/placement_object
 import { listedNames } from "../../../lib/base/words.ts";
 import { evaluateObjects } from "../../../controllers/safety/evidence/object_checks.ts";
 import { detectPresets } from "../../../controllers/safety/presets/detection.ts";
-import { codeOf } from "../../../lib/base/errors.ts";
 import { HEALTH_CHECK_PRESETS } from "../../../resources/cluster/health_check_presets.ts";
 import {
   describeBlockingBudgets,
   nameOf,
   needsEveryPod,
 } from "../../../server/view/preview/pod_budgets.ts";
+
+/** Each node is checked, so none may search all pods. */
+interface IndexedCluster extends ClusterPods {
+  readonly byNode: ReadonlyMap<string, readonly PlacementPod[]>;
+  readonly byWorkload: ReadonlyMap<string, readonly PlacementPod[]>;
+}
 
 function workloadsOf(pods: readonly PlacementPod[]): string[] {
   return [...new Set(pods.map(({ workload }) => workload))];
@@ -64,17 +70,16 @@ function whyProtected({ budgets }: ClusterPods, pods: readonly PlacementPod[]): 
     : undefined;
 }
 
-function checkDrain(cluster: ClusterPods, node: string): CheckLine[] {
+function checkDrain(cluster: IndexedCluster, node: string): CheckLine[] {
   // The pods of a storage operator belong to their node, and its preset judges them.
-  const leaving = cluster.pods.filter((pod) =>
-    pod.node === node && isEvictedByDrain(pod) && !isStorage(pod)
+  const leaving = (cluster.byNode.get(node) ?? []).filter((pod) =>
+    isEvictedByDrain(pod) && !isStorage(pod)
   );
   const serving = leaving.filter(({ owners }) => !owners.includes("Job"));
-  const elsewhere = new Set(
-    workloadsOf(cluster.pods.filter((pod) => pod.isReady && pod.node !== node)),
-  );
+  const isReadyElsewhere = (workload: string) =>
+    cluster.byWorkload.get(workload)?.some((pod) => pod.isReady && pod.node !== node);
   const down = workloadsOf(
-    serving.filter(({ isReady, workload }) => isReady && !elsewhere.has(workload)),
+    serving.filter(({ isReady, workload }) => isReady && !isReadyElsewhere(workload)),
   );
   return [
     ...linesOf("warning", "DrainBlockedByPDB", whyProtected(cluster, leaving)),
@@ -96,15 +101,15 @@ async function checkPods({ list }: LiveCluster): Promise<readonly CheckLine[]> {
       "the cluster has one node, so every workload stops while it reboots",
     );
   }
-  const blocking = await describeBlockingBudgets((path) =>
-    list(path).catch((error) => {
-      if (codeOf(error) !== "notFound") throw error;
-      return [];
-    })
-  );
+  const blocking = await describeBlockingBudgets(withFallback(list, noneIfNotFound));
+  const indexed = {
+    ...cluster,
+    byNode: Map.groupBy(cluster.pods, ({ node }) => node),
+    byWorkload: Map.groupBy(cluster.pods, ({ workload }) => workload),
+  };
   return orPassed([
     ...blocking.flatMap((text) => linesOf("warning", "DrainBlockedByPDB", text)),
-    ...onEachNode(cluster.nodes, ({ name }) => checkDrain(cluster, name)),
+    ...onEachNode(cluster.nodes, ({ name }) => checkDrain(indexed, name)),
   ], "no PodDisruptionBudget blocks a drain, and every workload keeps a ready pod");
 }
 

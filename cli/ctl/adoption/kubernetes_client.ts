@@ -10,6 +10,11 @@ import { configFacts, parseDocuments } from "../../../talos/config/documents.ts"
 import { issueKubernetesAdminCertificate } from "../../../talos/config/secrets/certificates.ts";
 import { parseNodeAddress } from "../../../talos/direct.ts";
 import {
+  type Collection,
+  type ListObjects,
+  reducePage,
+} from "../../../adapters/kubernetes/collections.ts";
+import {
   asText,
   asTrees,
   parseTree,
@@ -25,7 +30,7 @@ export interface ConfiguredNode {
 }
 
 const DIAL_TIMEOUT_MS = 5_000;
-const LIST_TIMEOUT_MS = 60_000;
+const PAGE_TIMEOUT_MS = 60_000;
 const MAX_PAGE_BYTES = 32 << 20;
 const HOUR_MS = 3_600_000;
 
@@ -39,9 +44,15 @@ export interface KubernetesAccess {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** Lists a collection at the API server of a control plane. Throws `notFound` for an unknown kind. */
-export async function listFromNode(node: ConfiguredNode, path: string): Promise<Tree[]> {
-  return await listCollection(await kubernetesAccessOf(node), path);
+/** Lists objects at the API server of a control plane. */
+export function listerOfNode(node: ConfiguredNode): ListObjects {
+  return Object.assign(
+    async (path: string) => listCollection(await kubernetesAccessOf(node), path),
+    {
+      reduced: async <T>(collection: Collection<T>) =>
+        listReduced(await kubernetesAccessOf(node), collection),
+    },
+  );
 }
 
 /** Issues a short-lived certificate for the API server of a control plane. */
@@ -61,33 +72,46 @@ export async function kubernetesAccessOf(
 }
 
 /** Lists a collection. Throws `notFound` for an unknown kind. */
-export async function listCollection(
+export function listCollection(access: KubernetesAccess, path: string): Promise<Tree[]> {
+  return listReduced(access, { path, read: (object) => ({ ...object }) });
+}
+
+/** The same, holding only one page of whole objects at a time. */
+export async function listReduced<T>(
   { host, port, tls, prefix = "", headers = {} }: KubernetesAccess,
-  path: string,
-): Promise<Tree[]> {
+  collection: Collection<T>,
+): Promise<T[]> {
+  const { path } = collection;
   using cleanup = new DisposableStack();
   const signal = AbortSignal.timeout(DIAL_TIMEOUT_MS);
   const socket = await dialTcp({ hostname: host, port, signal });
   const stream = await wrapTlsClient(socket, { ...tls, alpn: ["http/1.1"] });
   const connection = openHttpConnection(stream, formatHostPort({ host, port }));
   cleanup.defer(() => connection.close());
-  cleanup.adopt(setTimeout(() => connection.close(), LIST_TIMEOUT_MS), clearTimeout);
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  cleanup.defer(() => clearTimeout(timer));
 
-  const objects: Tree[] = [];
+  const objects: T[] = [];
   let next = "";
   do {
+    clearTimeout(timer);
+    timer = setTimeout(() => connection.close(), PAGE_TIMEOUT_MS);
     const query = `limit=200${next && `&continue=${encodeURIComponent(next)}`}`;
     const target = `${prefix}${path}${path.includes("?") ? "&" : "?"}${query}`;
-    const response = await connection.send({ method: "GET", target, headers });
+    const response = await connection.send({
+      method: "GET",
+      target,
+      headers: { ...headers, "accept-encoding": "gzip" },
+    });
     if (response.status !== 200) {
       throw new CodedError(
         response.status === 404 ? "notFound" : "unavailable",
         `The API server of ${host} answered ${response.status} for ${path.split("?")[0]}`,
       );
     }
-    const page = parseTree(await readText(response, MAX_PAGE_BYTES));
-    objects.push(...asTrees(page.items));
-    next = asText(valueAt(page, "metadata", "continue"));
+    const { items, metadata } = parseTree(await readText(response, MAX_PAGE_BYTES));
+    for (const each of reducePage(collection, asTrees(items))) objects.push(each);
+    next = asText(valueAt(metadata, "continue"));
   } while (next !== "");
   return objects;
 }

@@ -13,7 +13,7 @@ import {
   type ConfiguredNode,
   type KubernetesAccess,
   listCollection,
-  listFromNode,
+  listerOfNode,
 } from "./kubernetes_client.ts";
 
 /** A Node of Kubernetes. */
@@ -43,7 +43,7 @@ export async function listKubernetesNodes(
   kubeconfig?: KubernetesAccess,
 ): Promise<KubernetesNode[] | undefined> {
   try {
-    if (kubeconfig === undefined) return talosNodesOf(await listFromNode(node, "/api/v1/nodes"));
+    if (kubeconfig === undefined) return talosNodesOf(await listerOfNode(node)("/api/v1/nodes"));
     const nodes = talosNodesOf(await listCollection(kubeconfig, "/api/v1/nodes"));
     return nodes.some(({ name }) => name === node.nodename) ? nodes : undefined;
   } catch (error) {

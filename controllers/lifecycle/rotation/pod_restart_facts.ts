@@ -43,7 +43,14 @@ import {
 } from "../../safety/probes/subject.ts";
 import { type RestartFacts, type RestartMember, selectRestart } from "./restart_plan.ts";
 import { rotationOf } from "../../shared/rotation_steps.ts";
-import { listOldPods, listRestarts, type OldPod, readSystemPods } from "./system_pods.ts";
+import { listerOf, readCollection } from "../../../adapters/kubernetes/collections.ts";
+import {
+  byLikelyClient,
+  listOldPods,
+  listRestarts,
+  type OldPod,
+  readSystemPods,
+} from "./system_pods.ts";
 import { CLUSTER_HOLDS } from "../../shared/holds.ts";
 import { type BaselineReader } from "../../rollout/gate/preflight.ts";
 import { LAST_CALL, readVerdict, VERDICTS } from "../../rollout/observer/verdict.ts";
@@ -97,6 +104,7 @@ const ALL_PODS = "/api/v1/pods";
 export async function findWork(spec: Spec, context: Context): Promise<Work> {
   const { ports: { kubernetes }, target, signal } = context;
   const rotation = rotationOf(context.stored);
+  const list = listerOf(kubernetes, target, { signal });
   const members = await readMembers(context);
   if (spec.phase >= Phase.RESTARTING || rotation === undefined) {
     const restart = selectRestart(spec.restarts, members);
@@ -104,14 +112,20 @@ export async function findWork(spec: Spec, context: Context): Promise<Work> {
       return await findStop(spec, restart, members, context) ??
         await observeRestart(restart, members, context);
     }
-    const pods = await kubernetes.list(target, ALL_PODS, { signal });
-    return { kind: "report", pods: listOldPods(pods, instantMs(spec.switched)) };
+    const pods = await readCollection(list, {
+      path: ALL_PODS,
+      read: (pod) => listOldPods([pod], instantMs(spec.switched))[0],
+    });
+    return { kind: "report", pods: pods.toSorted(byLikelyClient) };
   }
   if (rotation.step.name === RotationStep.ACCEPT) return await findBaseline(spec, members, context);
   if (!(await kubernetes.readPodCa(target, { signal })).includes(rotation.next.crt.trim())) {
     return { kind: "wait", text: "kube-controller-manager has not published the new CA yet" };
   }
-  const pods = readSystemPods(await kubernetes.list(target, ALL_PODS, { signal }));
+  const pods = await readCollection(list, {
+    path: ALL_PODS,
+    read: (pod) => readSystemPods([pod])[0],
+  });
   const machines = new Map([...members].map(([id, { node }]) => [node, id]));
   return { kind: "list", restarts: listRestarts(pods, machines) };
 }

@@ -123,5 +123,10 @@ export function listOldPods(objects: readonly Tree[], beforeMs: number): OldPod[
     if (!isOld || isStatic || isTerminating || hasNoToken || restarted.has(uid)) return [];
     const account = valueAt(object, "spec", "serviceAccountName") ?? "default";
     return { name: `${namespace}/${name}`, isClient: account !== "default" };
-  }).sort((a, b) => Number(b.isClient) - Number(a.isClient));
+  }).sort(byLikelyClient);
+}
+
+/** Puts likely API clients first. */
+export function byLikelyClient(left: OldPod, right: OldPod): number {
+  return Number(right.isClient) - Number(left.isClient);
 }

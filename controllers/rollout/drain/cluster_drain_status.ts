@@ -2,7 +2,7 @@
 
 /**
  * The one controller that moves replicas off a node, and allows its change, whatever the operation.
- * Start with `rule.ts`. It lists the pods only while a node waits.
+ * Start with `rule.ts`. It reads the pods only while a node waits.
  *
  * @module
  */
@@ -44,12 +44,11 @@ import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repa
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
 import { type DrainFacts, type DrainPlan, planDrains } from "./cluster_plan.ts";
+import { gatherConfirmed } from "./confirmation.ts";
 import { evictPods, type Refusal } from "./evictions.ts";
 import { type DrainRequest, isInPlace, type RolloutNodes } from "./facts.ts";
-import { type ClusterPods, readClusterPods } from "./replicas.ts";
 import { listRequests, readRolloutNodes, REQUEST_SOURCES } from "./requests.ts";
 import { hasSameKeys } from "./rollout_workloads.ts";
-import { withScales } from "./scales.ts";
 import { isBlocked } from "./decision.ts";
 
 /** The external dependencies of this controller. */
@@ -68,10 +67,13 @@ const INPUTS = {
 };
 
 type Reader = ReaderOf<typeof INPUTS>;
-type Facts = DrainFacts & { readonly target: KubernetesTarget | undefined };
+type Facts = DrainFacts & {
+  readonly target: KubernetesTarget | undefined;
+  readonly plan?: DrainPlan;
+};
 
-/** The intervals between two passes, in ms. A large cluster's pods are listed less often. */
-const POLL_MS = { draining: 1_000, blocked: 3_000, idle: 10_000, perPod: 0.5 };
+/** The intervals between two passes, in ms. A large cluster's passes cost more. */
+const POLL_MS = { draining: 1_000, blocked: 3_000, idle: 10_000, perPod: 0.02 };
 
 export function clusterDrainStatusController(ports: ClusterDrainPorts): Controller {
   return defineController({
@@ -83,7 +85,7 @@ export function clusterDrainStatusController(ports: ClusterDrainPorts): Controll
       found: await gatherFacts(ports, cluster, inputs, reader, signal),
     }),
     plan: ({ metadata: { id } }, { found }): Plan<typeof ClusterDrainStatus, DrainPlan> => {
-      const plan = planDrains(found);
+      const plan = found.plan ?? planDrains(found);
       const { spec } = plan;
       const write = { kind: "write", labels: { [LABEL_CLUSTER]: id }, spec } as const;
       if (spec.drains.length + spec.rollouts.length + spec.avoidedNodes.length === 0) {
@@ -146,21 +148,37 @@ function nextPollMs({ spec, evictions }: DrainPlan, { cluster, requests }: Facts
 }
 
 async function gatherFacts(
-  { kubernetes, clock }: ClusterDrainPorts,
+  ports: ClusterDrainPorts,
+  primary: Resource<typeof Cluster>,
+  inputs: FactsOf<typeof INPUTS>,
+  reader: Reader,
+  signal: AbortSignal,
+): Promise<Facts> {
+  const [{ kubernetes, clock }, { id }] = [ports, primary.metadata];
+  const before = await listRequests(id, reader, clock.nowMs());
+  const target = before.some(isWaiting) ? await findKubernetesTarget(id, reader) : undefined;
+  const gather = (cluster: Facts["cluster"]) =>
+    addOtherFacts({ before, target, cluster }, clock, primary, inputs, reader);
+  if (target === undefined) {
+    return await gather(before.some(isWaiting) ? "the cluster has no Kubernetes API" : undefined);
+  }
+  const list = listerOf(kubernetes, target, { signal });
+  const find = (path: string) => kubernetes.find(target, path, { signal });
+  return await gatherConfirmed({ list, find, signal }, inputs.current?.spec, gather);
+}
+
+/** `before` has the requests from before the pods were read. */
+async function addOtherFacts(
+  { before, target, cluster }: Pick<Facts, "target" | "cluster"> & { before: DrainRequest[] },
+  clock: ClusterDrainPorts["clock"],
   { metadata }: Resource<typeof Cluster>,
   { current, maintenance, policy }: FactsOf<typeof INPUTS>,
   reader: Reader,
-  signal: AbortSignal,
 ): Promise<Facts> {
   const { id } = metadata;
   const stored = current?.spec;
   const settings = settingsOf(metadata);
   const waits = waitsForReplicas(settings, policy);
-  const before = await listRequests(id, reader, clock.nowMs());
-  const target = before.some(isWaiting) ? await findKubernetesTarget(id, reader) : undefined;
-  const cluster = before.some(isWaiting)
-    ? await tryReadPods(kubernetes, target, stored, signal)
-    : undefined;
   const all = cluster === undefined
     ? before
     : mergeRequests(before, await listRequests(id, reader, clock.nowMs()));
@@ -203,22 +221,6 @@ function mergeRequests(
     merged.set(request.machine, isNew ? { ...request, stage: "uncordoned" } : request);
   }
   return [...merged.values()].sort((left, right) => left.machine.localeCompare(right.machine));
-}
-
-async function tryReadPods(
-  kubernetes: ClusterDrainPorts["kubernetes"],
-  target: KubernetesTarget | undefined,
-  stored: ClusterDrainStatusSpec | undefined,
-  signal: AbortSignal,
-): Promise<ClusterPods | string> {
-  if (target === undefined) return "the cluster has no Kubernetes API";
-  try {
-    const cluster = await readClusterPods(listerOf(kubernetes, target, { signal }));
-    return await withScales(cluster, (path) => kubernetes.find(target, path, { signal }), stored);
-  } catch (error) {
-    if (codeOf(error) === undefined || signal.aborted) throw error;
-    return formatError(error);
-  }
 }
 
 async function listRollouts(

@@ -22,16 +22,22 @@ export interface PredictedRefusal {
   readonly budgets: readonly Tree[];
 }
 
+/** One list of budgets is asked about all pods of a cluster. */
+const BY_NAMESPACE = new WeakMap<readonly Tree[], Map<string, Tree[]>>();
+
 /** Absent if Kubernetes would evict the pod now. */
 export function predictRefusal(
   all: readonly Tree[],
   pod: KubernetesPod,
 ): PredictedRefusal | undefined {
   if (pod.isTerminating || ["Pending", "Succeeded", "Failed"].includes(pod.phase)) return undefined;
-  const budgets = all.filter(({ metadata, spec }) => {
-    const selector = valueAt(spec, "selector");
-    return asText(valueAt(metadata, "namespace")) === pod.namespace && Boolean(selector) &&
-      matchesSelector(asTree(selector), pod.labels);
+  const byNamespace = BY_NAMESPACE.getOrInsertComputed(
+    all,
+    () => Map.groupBy(all, ({ metadata }) => asText(valueAt(metadata, "namespace"))),
+  );
+  const budgets = (byNamespace.get(pod.namespace) ?? []).filter(({ spec }) => {
+    const { selector } = asTree(spec);
+    return Boolean(selector) && matchesSelector(asTree(selector), pod.labels);
   });
   const [budget, second] = budgets;
   if (second !== undefined) return { cause: "overlap", budgets };

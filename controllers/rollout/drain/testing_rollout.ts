@@ -8,11 +8,10 @@ import {
   NodeDrain_State as State,
 } from "../../../proto/gen/batuta/drain_pb.ts";
 import { withRefusals } from "./cluster_drain_status.ts";
-import { planDrains } from "./cluster_plan.ts";
+import { type DrainFacts, type DrainPlan, planDrains } from "./cluster_plan.ts";
+import { gatherConfirmed, type PodSource } from "./confirmation.ts";
 import { findReplicaWait, needsUncordon } from "./decision.ts";
 import type { DrainRequest, RolloutNodes } from "./facts.ts";
-import { readClusterPods } from "./replicas.ts";
-import { withScales } from "./scales.ts";
 import type { TestCluster, TestNode } from "./testing_cluster.ts";
 
 /** A Kubernetes upgrade differs from a patch only in that it has no canary. */
@@ -35,6 +34,10 @@ export class TestRollout {
   patchAttempt = 0;
   keys = ["change"];
   status: ClusterDrainStatusSpec | undefined;
+  source: PodSource = {
+    list: (path) => Promise.resolve(this.cluster.list(path)),
+    find: (path) => Promise.resolve(this.cluster.find(path)),
+  };
   onStep: () => void = () => {};
   readonly queue: TestNode[];
   /** The reason codes of all stops so far. */
@@ -97,25 +100,23 @@ export class TestRollout {
     const { cluster, status: stored } = this;
     const requests = [...this.#active.keys()].map((node) => this.#requestOf(node));
     const isWaiting = requests.some(({ stage }) => stage !== "changing");
-    const pods = isWaiting
-      ? await withScales(
-        await readClusterPods((path) => Promise.resolve(cluster.list(path))),
-        (path) => Promise.resolve(cluster.find(path)),
+    const gather = (pods: DrainFacts["cluster"]): Promise<DrainFacts> =>
+      Promise.resolve({
         stored,
-      )
-      : undefined;
-    const { spec, evictions } = planDrains({
-      stored,
-      requests,
-      rollouts: this.#listRollouts(requests),
-      cluster: this.hasApi ? pods : "no answer",
-      exempt: this.exempt,
-      waitsForReplicas: this.waitsForReplicas,
-      attempts: { patchAttempt: this.patchAttempt, upgradeAttempt: "", drainAttempt: 0 },
-      failedNodes: [],
-      isFixWaiting: false,
-      nowMs: cluster.nowMs,
-    });
+        requests,
+        rollouts: this.#listRollouts(requests),
+        cluster: this.hasApi ? pods : "no answer",
+        exempt: this.exempt,
+        waitsForReplicas: this.waitsForReplicas,
+        attempts: { patchAttempt: this.patchAttempt, upgradeAttempt: "", drainAttempt: 0 },
+        failedNodes: [],
+        isFixWaiting: false,
+        nowMs: cluster.nowMs,
+      });
+    const facts: DrainFacts & { readonly plan?: DrainPlan } = isWaiting
+      ? await gatherConfirmed(this.source, stored, gather)
+      : await gather(undefined);
+    const { spec, evictions } = facts.plan ?? planDrains(facts);
     const refusals = evictions.filter(({ uid }) => !cluster.evict(uid)).map((pod) => ({
       pod,
       budget: "budget",

@@ -8,6 +8,11 @@
  */
 
 import {
+  type Collection,
+  type ListObjects,
+  readCollection,
+} from "../../../adapters/kubernetes/collections.ts";
+import {
   asText,
   asTree,
   asTrees,
@@ -30,29 +35,42 @@ export interface DeclaredPort extends HostPort {
   readonly address?: string;
 }
 
-type Pod = PlacementPod & { readonly spec: Tree };
+interface Pod extends Pick<PlacementPod, "namespace" | "node" | "labels"> {
+  readonly isOnHost: boolean;
+  readonly ports: readonly DeclaredPort[];
+}
 
 const LOOPBACK = /^(?:127\.|::1$)/;
 const CONTROL_PLANE_POD = /^kube-(?:apiserver|controller-manager|scheduler)-/;
 
-/** `list` returns the objects of a collection. */
-export async function readDeclaredPorts(
-  list: (path: string) => Promise<readonly Tree[]>,
-): Promise<DeclaredPort[]> {
-  const pods = (await list("/api/v1/pods"))
-    .map((object) => ({ ...readPlacementPod(object), spec: asTree(object.spec) }))
-    .filter(isLastingWorkload);
-  const onHost = Map.groupBy(pods.filter(({ spec }) => spec.hostNetwork), (pod) => pod.namespace);
+/** The pods that may have a port on their node. */
+const PODS_WITH_PORTS: Collection<Pod> = {
+  path: "/api/v1/pods",
+  read: (object) => {
+    const [pod, spec] = [readPlacementPod(object), asTree(object.spec)];
+    const ports = portsOfPod(pod, spec).filter(({ port }) => port > 0);
+    const isOnHost = Boolean(spec.hostNetwork);
+    const { namespace, node, labels } = pod;
+    return isLastingWorkload(pod) && (isOnHost || ports.length > 0)
+      ? { namespace, node, labels, isOnHost, ports }
+      : undefined;
+  },
+};
+
+/** Reads the ports of all pods and Services. */
+export async function readDeclaredPorts(list: ListObjects): Promise<DeclaredPort[]> {
+  const pods = await readCollection(list, PODS_WITH_PORTS);
+  const onHost = Map.groupBy(pods.filter(({ isOnHost }) => isOnHost), (pod) => pod.namespace);
   const services = (await list("/api/v1/services"))
     .filter((service) => !asText(valueAt(service, "metadata", "name")).startsWith("batuta-probe-"));
   return [
-    ...pods.flatMap(portsOfPod),
+    ...pods.flatMap(({ ports }) => ports),
     ...services.flatMap((service) => portsOfService(service, onHost)),
   ].filter(({ port, protocol }) => port > 0 && PROTOCOLS.includes(protocol));
 }
 
 /** The ports of the control plane have their own risk check. */
-function isLastingWorkload(pod: Pod): boolean {
+function isLastingWorkload(pod: PlacementPod): boolean {
   const isControlPlane = pod.isStatic && CONTROL_PLANE_POD.test(pod.name);
   return occupiesNode(pod) && !isControlPlane && !pod.owners.includes("Job");
 }
@@ -61,7 +79,7 @@ function hostPortOf(port: unknown, protocol: unknown): HostPort {
   return { port: Number(port), protocol: asText(protocol).toLowerCase() || "tcp" };
 }
 
-function portsOfPod({ spec, workload, node }: Pod): DeclaredPort[] {
+function portsOfPod({ workload, node }: PlacementPod, spec: Tree): DeclaredPort[] {
   const sidecars = asTrees(spec.initContainers).filter((each) => each.restartPolicy === "Always");
   return [...asTrees(spec.containers), ...sidecars].flatMap(({ ports }) => asTrees(ports))
     .filter(({ hostIP }) => !LOOPBACK.test(asText(hostIP)))

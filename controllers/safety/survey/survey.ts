@@ -8,14 +8,14 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import type { Tree } from "../../../adapters/kubernetes/objects.ts";
+import { type ListObjects, readCollection } from "../../../adapters/kubernetes/collections.ts";
 import {
   type ClusterSurveySpec,
   ClusterSurveySpecSchema,
 } from "../../../proto/gen/batuta/survey_pb.ts";
 import { detectPresets, tryList } from "../presets/detection.ts";
 import { CILIUM_CONFIG, readCilium } from "./cilium.ts";
-import { readTools } from "./tools.ts";
+import { readTools, TOOL_DEPLOYMENTS } from "./tools.ts";
 
 /** The result of {@linkcode surveyCluster}. */
 export type Survey = ClusterSurveySpec;
@@ -27,13 +27,15 @@ export type Survey = ClusterSurveySpec;
  * @param keepsTools Keeps the `last` tools, which spares the list of all Deployments.
  */
 export async function surveyCluster(
-  list: (path: string) => Promise<readonly Tree[]>,
+  list: ListObjects,
   last?: Survey,
   keepsTools = false,
 ): Promise<Survey> {
   const [configMaps, deployments, { presets, unchecked }] = await Promise.all([
     tryList(list, `/api/v1/configmaps?fieldSelector=metadata.name%3D${CILIUM_CONFIG}`),
-    keepsTools ? undefined : tryList(list, "/apis/apps/v1/deployments"),
+    keepsTools
+      ? undefined
+      : tryList(() => readCollection(list, TOOL_DEPLOYMENTS), TOOL_DEPLOYMENTS.path),
     detectPresets(list, last?.presets),
   ]);
   return create(ClusterSurveySpecSchema, {

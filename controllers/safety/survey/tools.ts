@@ -8,6 +8,7 @@
  */
 
 import { create } from "@bufbuild/protobuf";
+import type { Collection } from "../../../adapters/kubernetes/collections.ts";
 import { asText, asTrees, type Tree, valueAt } from "../../../adapters/kubernetes/objects.ts";
 import {
   type ClusterSurveySpec_Tool as Tool,
@@ -35,6 +36,12 @@ function repositoriesOf(deployment: Tree): string[] {
     .filter((container) => !usesExternalProvider(container))
     .map(({ image }) => asText(image).replace(/[:@][^/]{0,256}$/, ""));
 }
+
+/** The Deployments that have the image of a tool. */
+export const TOOL_DEPLOYMENTS: Collection<Tree> = {
+  path: "/apis/apps/v1/deployments",
+  read: (deployment) => readTools([deployment]).length > 0 ? deployment : undefined,
+};
 
 /** Each tool once. One that is scaled to zero does not count. */
 export function readTools(deployments: readonly Tree[]): Tool[] {

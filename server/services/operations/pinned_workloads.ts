@@ -12,14 +12,15 @@ import { waitsForReplicas } from "../../../resources/cluster/disruption_budget.t
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { readerOf } from "../../view/preview/context.ts";
-import { describeNode, LOOKUP_MS } from "../../view/preview/drains.ts";
+import { describeNode } from "../../view/preview/drains.ts";
+import { startLookup } from "../../view/preview/lookup.ts";
 import type { Operation } from "./operation.ts";
 
 interface Reading {
   readonly cluster: string;
   readonly atMs: number;
-  /** Absent if the API has not answered. */
-  readonly pods: ClusterPods | undefined;
+  /** A string says why they are unknown. */
+  readonly pods: ClusterPods | string;
 }
 
 /** A rolling reboot asks for the plan of each machine in turn, so they share a list for this long, in ms. */
@@ -43,17 +44,26 @@ export async function predictPinned(
   if (node === undefined) return [];
   let reading = READINGS.get(kubernetes);
   if (reading?.cluster !== cluster || Math.abs(clock.nowMs() - reading.atMs) >= REUSE_MS) {
-    const options = { timeoutMs: LOOKUP_MS };
-    const pods = await readClusterPods((path) => kubernetes.list(node.cluster, path, options))
-      .then((listed) => withScales(listed, (path) => kubernetes.find(node.cluster, path, options)))
-      .catch((error): undefined => {
-        if (codeOf(error) === undefined) throw error;
+    const { list, signal, whyUnknown } = startLookup(kubernetes, node.cluster);
+    const pods = await readClusterPods(list)
+      .then((listed) =>
+        withScales(listed, (path) => kubernetes.find(node.cluster, path, { signal }))
+      )
+      .catch((error) => {
+        if (codeOf(error) === undefined && !signal.aborted) throw error;
+        return whyUnknown();
       });
     reading = { cluster, atMs: clock.nowMs(), pods };
     READINGS.set(kubernetes, reading);
+    const own = reading;
+    // The pods of a large cluster must not stay in memory.
+    AbortSignal.timeout(REUSE_MS).addEventListener(
+      "abort",
+      () => READINGS.get(kubernetes) === own && READINGS.delete(kubernetes),
+    );
   }
-  if (reading.pods === undefined) {
-    return ["the workloads that cannot move are unknown, because the pods cannot be listed"];
+  if (typeof reading.pods === "string") {
+    return [`the workloads that cannot move are unknown, because ${reading.pods}`];
   }
   return describeNode(reading.pods, node.name, settings.exemptWorkloads, clock.nowMs());
 }

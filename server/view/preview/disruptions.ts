@@ -111,6 +111,6 @@ async function findPodBudgets(
   ) return [];
   const target = await findKubernetesTarget(cluster, readerOf(before));
   const text = kubernetes && target &&
-    await warnOfPodBudgets(kubernetes, target, AbortSignal.timeout(LOOKUP_MS));
+    await warnOfPodBudgets(kubernetes, target);
   return text ? [{ text }] : [];
 }

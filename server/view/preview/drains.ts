@@ -35,11 +35,9 @@ import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { LABEL_CLUSTER, LABEL_NODE_NAME } from "../../../resources/labels.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { changesToTypes, type Effect, type PreviewContext, readerOf } from "./context.ts";
+import { startLookup } from "./lookup.ts";
 import { estimateReplicaWaitMs } from "./replica_waits.ts";
 import type { Difference } from "./differences.ts";
-
-/** These lines are not worth a slower plan, in ms. */
-export const LOOKUP_MS = 4_000;
 
 const MAX_NAMES = 20;
 
@@ -248,10 +246,10 @@ async function describeCluster(
 ): Promise<Pick<Effect, "text" | "duration">[]> {
   const target = await findKubernetesTarget(id, readerOf(before));
   if (kubernetes === undefined || target === undefined) return [];
-  const signal = AbortSignal.timeout(LOOKUP_MS);
+  const { list, signal, whyUnknown } = startLookup(kubernetes, target);
   try {
     const cluster = await withScales(
-      await readClusterPods((path) => kubernetes.list(target, path, { signal })),
+      await readClusterPods(list),
       (path) => kubernetes.find(target, path, { signal }),
     );
     const ms = drains.waitsForReplicas ? estimateReplicaWaitMs(cluster, drains, atOnce) : 0;
@@ -261,11 +259,6 @@ async function describeCluster(
     );
   } catch (error) {
     if (codeOf(error) === undefined && !signal.aborted) throw error;
-    return [
-      {
-        text:
-          "The workloads that cannot move are unknown, because the Kubernetes API does not list the pods.",
-      },
-    ];
+    return [{ text: `The workloads that cannot move are unknown, because ${whyUnknown()}.` }];
   }
 }

@@ -4,8 +4,13 @@
 
 import { codeOf } from "../../../lib/base/errors.ts";
 import { listedNames } from "../../../lib/base/words.ts";
-import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
-import type { ListObjects } from "../../../adapters/kubernetes/collections.ts";
+import { BUDGETS, PODS } from "../../../adapters/kubernetes/cluster_objects.ts";
+import {
+  type ListCalls,
+  type ListObjects,
+  readCollection,
+  withFallback,
+} from "../../../adapters/kubernetes/collections.ts";
 import {
   asText,
   asTree,
@@ -13,12 +18,10 @@ import {
   type Tree,
   valueAt,
 } from "../../../adapters/kubernetes/objects.ts";
-import {
-  type PlacementPod,
-  readPlacementPod,
-} from "../../../adapters/kubernetes/placement_objects.ts";
+import type { PlacementPod } from "../../../adapters/kubernetes/placement_objects.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { predictRefusal } from "../../../controllers/rollout/drain/pod_budgets.ts";
+import { startLookup } from "./lookup.ts";
 
 const LONGHORN = "/apis/longhorn.io/v1beta2";
 
@@ -47,23 +50,29 @@ export function nameOf({ metadata }: Tree): string {
   return ["namespace", "name"].map((key) => asText(valueAt(metadata, key))).join("/");
 }
 
-/** The warning for a plan that drains nodes; absent also if Kubernetes does not answer. */
+/** The warning for a plan that drains nodes; absent also if Kubernetes is down. */
 export async function warnOfPodBudgets(
-  kubernetes: Pick<KubernetesApi, "list">,
+  kubernetes: ListCalls,
   target: KubernetesTarget,
-  signal: AbortSignal,
 ): Promise<string | undefined> {
-  const list = (path: string) =>
-    kubernetes.list(target, path, { signal }).catch((error): Tree[] => {
-      if (codeOf(error) === undefined && !signal.aborted) throw error;
-      return [];
-    });
-  return (await describeBlockingBudgets(list)).join(" ") || undefined;
+  const { list, signal, whyUnknown } = startLookup(kubernetes, target);
+  let isPartial = false;
+  const sentences = await describeBlockingBudgets(withFallback(list, (error) => {
+    if (codeOf(error) === undefined && !signal.aborted) throw error;
+    isPartial ||= signal.aborted;
+    return [];
+  }));
+  if (isPartial) {
+    sentences.push(
+      `Whether a PodDisruptionBudget blocks a drain is unknown, because ${whyUnknown()}.`,
+    );
+  }
+  return sentences.join(" ") || undefined;
 }
 
 /** One sentence for each cause. `list` returns nothing for an unknown kind. */
 export async function describeBlockingBudgets(list: ListObjects): Promise<string[]> {
-  const budgets = await list("/apis/policy/v1/poddisruptionbudgets");
+  const budgets = await readCollection(list, BUDGETS);
   if (budgets.length === 0) return [];
   const { ofLonghorn = [], others = [] } = Object.groupBy(
     budgets.filter(needsEveryPod),
@@ -77,14 +86,13 @@ export async function describeBlockingBudgets(list: ListObjects): Promise<string
       "drain of its pods' nodes; add a replica, or relax the budget.",
     ],
     ...ofLonghorn.length === 0 ? [] : await describeLastReplicas(ofLonghorn, list),
-    ...describeRefusedPods(budgets, (await list("/api/v1/pods")).map(readPlacementPod)),
+    ...describeRefusedPods(budgets, await readCollection(list, PODS)),
   ];
 }
 
 function describeRefusedPods(budgets: readonly Tree[], pods: readonly PlacementPod[]): string[] {
-  const byNamespace = Map.groupBy(budgets, ({ metadata }) => valueAt(metadata, "namespace"));
   const refused = pods.filter(isEvictedByDrain).flatMap((pod) => {
-    const refusal = predictRefusal(byNamespace.get(pod.namespace) ?? [], pod);
+    const refusal = predictRefusal(budgets, pod);
     if (refusal === undefined) return [];
     const names = refusal.budgets.map(nameOf).join(", ");
     return { cause: refusal.cause, name: `${pod.workload} (${names})` };

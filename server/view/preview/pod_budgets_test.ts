@@ -6,7 +6,7 @@ import type { Tree } from "../../../adapters/kubernetes/objects.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { warnOfPodBudgets } from "./pod_budgets.ts";
 
-const [target, { signal }] = [{} as KubernetesTarget, new AbortController()];
+const target = {} as KubernetesTarget;
 
 function budget(name: string, desiredHealthy: number, expectedPods: number, matchLabels = {}) {
   const [metadata, spec] = [{ namespace: "shop", name }, { selector: { matchLabels } }];
@@ -28,18 +28,18 @@ Deno.test("a plan names only the PodDisruptionBudgets that can never allow an ev
   const list = (_: unknown, path: string) =>
     Promise.resolve(path.includes("policy") ? budgets : path.includes("cnpg") ? databases : []);
   match(
-    await warnOfPodBudgets({ list }, target, signal) ?? "",
+    await warnOfPodBudgets({ list }, target) ?? "",
     /^PodDisruptionBudget shop\/db1-primary can never/,
   );
   const down = () => Promise.reject(new CodedError("unavailable", "no API"));
-  strictEqual(await warnOfPodBudgets({ list: down }, target, signal), undefined);
+  strictEqual(await warnOfPodBudgets({ list: down }, target), undefined);
 });
 
 /** The objects are keyed by their plural. */
 function warningOf(objects: Record<string, Tree[]>): Promise<string | undefined> {
   const list = (_: unknown, path: string) =>
     Promise.resolve(objects[path.replace(/.*\//, "")] ?? []);
-  return warnOfPodBudgets({ list }, target, signal);
+  return warnOfPodBudgets({ list }, target);
 }
 
 function webPod(isReady: boolean, phase = "Running"): Tree {

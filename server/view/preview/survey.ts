@@ -2,6 +2,7 @@
 
 /** Says how the other software in a cluster affects a change that takes machines down. @module */
 
+import { listerOf, withFallback } from "../../../adapters/kubernetes/collections.ts";
 import { judgeSurvey } from "../../../controllers/safety/survey/findings.ts";
 import { surveyCluster } from "../../../controllers/safety/survey/survey.ts";
 import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
@@ -21,12 +22,11 @@ export async function describeOtherSoftware(
 ): Promise<Omit<Effect, "ref">[]> {
   const target = kubernetes && await findKubernetesTarget(cluster, readerOf(before));
   if (kubernetes === undefined || target === undefined) return [];
-  const list = (path: string) =>
-    kubernetes.list(target, path, { signal }).catch((error) => {
-      throw signal.aborted
-        ? new CodedError("deadlineExceeded", "Kubernetes did not answer in time")
-        : error;
-    });
+  const list = withFallback(listerOf(kubernetes, target, { signal }), (error) => {
+    throw signal.aborted
+      ? new CodedError("deadlineExceeded", "Kubernetes did not answer in time")
+      : error;
+  });
   const survey = await surveyCluster(list, peekResource(before, ClusterSurvey, cluster)?.spec);
   // A reboot does not change the MTU.
   const findings = judgeSurvey({ ...survey, cilium: undefined }, { tunnel: "present", cluster });

@@ -18,7 +18,7 @@ export async function predictWorkloadRisks(
 ): Promise<PredictedRisk[]> {
   if (kubernetes === undefined) return [];
   // A user who has just corrected a workload must not get an earlier answer.
-  const ports = { kubernetes: { list: kubernetes.list }, clock: { nowMs: () => nowMs } };
+  const ports = { kubernetes: { ...kubernetes }, clock: { nowMs: () => nowMs } };
   const clusters = new Map(differences.map(({ cluster, change }) => [cluster, change]));
   const found = await Promise.all([...clusters].map(async ([cluster, change]) => {
     const signal = AbortSignal.timeout(LIST_MS);
