@@ -10,9 +10,11 @@ import { systemClock } from "../../lib/base/clock.ts";
 import { nextTick } from "../../lib/base/tick.ts";
 import { type FleetOptions, startFleet } from "../../lab/fleet/fleet.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
+import type { World } from "../../lab/world.ts";
 import { preferNativeCipher } from "../../link/wireguard/cipher.ts";
 import { createSockets } from "./fleet_sockets.ts";
 import { serveLines } from "./line_process.ts";
+import { CrowdedCluster } from "./pods_cluster.ts";
 
 /**
  * The maximum number of machines that are joining at once. Real machines have a CPU each; with more
@@ -29,9 +31,14 @@ type MachinesRequest =
   | { readonly crash: readonly string[] }
   | { readonly reboot: readonly string[] }
   /** Returns how often the machines were called with these methods. */
-  | { readonly calls: readonly string[] };
+  | { readonly calls: readonly string[] }
+  /** Fills the only cluster with this many pods. */
+  | { readonly pods: number }
+  /** Returns the bytes that its Kubernetes API has sent since. */
+  | { readonly sentBytes: true };
 
 const machines: EmulatedMachine[] = [];
+const worlds: World[] = [];
 
 /** Writes a kernel log line on each machine. As in Talos, this reopens a lost log connection. */
 async function log(line: string): Promise<void> {
@@ -43,7 +50,9 @@ async function log(line: string): Promise<void> {
 
 async function powerOn(options: FleetOptions): Promise<void> {
   let joining: EmulatedMachine[] = [];
-  for (const machine of startFleet({ ...options, startsOff: true }).machines) {
+  const fleet = startFleet({ ...options, startsOff: true });
+  worlds.push(fleet.world);
+  for (const machine of fleet.machines) {
     while (joining.length >= AT_ONCE) {
       await systemClock.sleep(20);
       joining = joining.filter(({ calls }) => !calls.has("MetaWrite"));
@@ -76,6 +85,7 @@ if (import.meta.main) {
   Error.stackTraceLimit = 0;
   preferNativeCipher();
   const bindUdp = createSockets();
+  let crowded: CrowdedCluster | undefined;
   await serveLines(async (line) => {
     const request = line as MachinesRequest;
     if ("log" in request) return await log(request.log);
@@ -85,6 +95,11 @@ if (import.meta.main) {
     }
     if ("reboot" in request) return select(request.reboot).forEach((one) => one.reboot());
     if ("calls" in request) return countCalls(request.calls);
+    if ("sentBytes" in request) return crowded?.bytes;
+    if ("pods" in request) {
+      const [cluster] = worlds.flatMap((world) => [...world.clusters().values()]);
+      return void (crowded = cluster && new CrowdedCluster(cluster, request.pods));
+    }
     return await powerOn({ ...request, bindAddress: "127.0.0.1", bindUdp });
   });
   Deno.exit();

@@ -32,7 +32,7 @@ const SPEED = Number(Deno.env.get("BATUTA_BENCH_SPEED") || 50);
 async function measure(program: string, workers: number): Promise<Figure[]> {
   await using cleanup = new AsyncDisposableStack();
   const isParallel = workers > MAX_PARALLELISM;
-  const server = await startCluster(cleanup, program, {
+  const { server } = await startCluster(cleanup, program, {
     controlPlanes: 3,
     workers,
     speed: SPEED,

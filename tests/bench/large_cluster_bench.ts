@@ -25,7 +25,7 @@ const ROLLOUT_MS = 20 * 60_000;
 
 async function measure(program: string, workers: number): Promise<Figure[]> {
   await using cleanup = new AsyncDisposableStack();
-  const server = await startCluster(cleanup, program, {
+  const { server } = await startCluster(cleanup, program, {
     controlPlanes: sized(3, 1),
     workers,
     speed: sized(1, 50),

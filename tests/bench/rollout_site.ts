@@ -5,6 +5,7 @@
 import { systemClock } from "../../lib/base/clock.ts";
 import type { Resource, ResourceType } from "../../lib/cosi/resource.ts";
 import { findResource, replaceResource } from "../../lib/cosi/typed.ts";
+import type { RealKubernetes } from "../../lab/kubernetes/real/programs.ts";
 import { paceAt } from "../../lab/machine_core.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
@@ -30,7 +31,7 @@ import {
 import { type Goal, logUnexpectedExit, untilAll } from "./fleet_client.ts";
 import { BASELINE, createLauncher, type Release } from "./fleet_launcher.ts";
 import { LAB_ENVIRONMENT, secondsSince, show, showProgress } from "./fleet_site.ts";
-import { startProgram } from "./line_process.ts";
+import { type LineProcess, startProgram } from "./line_process.ts";
 
 /** The name of the cluster. */
 export const CLUSTER = "bench";
@@ -38,7 +39,8 @@ export const CLUSTER = "bench";
 export const NEXT = { talosVersion: "1.13.9", kubernetesVersion: "1.35.0" } as const;
 
 const KUBERNETES_VERSION = "1.34.1";
-const WORKERS = `${CLUSTER}-workers`;
+/** The machine set of the workers. */
+export const WORKERS = `${CLUSTER}-workers`;
 const CREATION_MS = 15 * 60_000;
 /** One at a time, each would wait behind the work for the earlier machines. */
 const CREATED_AT_ONCE = 50;
@@ -51,6 +53,8 @@ export interface Layout {
   readonly speed: number;
   /** 0 leaves the workers with the default strategy of a template. */
   readonly maxParallelism?: number;
+  /** Replaces the emulated Kubernetes API. */
+  readonly kubernetes?: RealKubernetes;
 }
 
 /** A measured value. */
@@ -60,8 +64,8 @@ export type Figure = readonly [name: string, value: number, unit: string];
 export async function startCluster(
   cleanup: AsyncDisposableStack,
   program: string,
-  { controlPlanes, workers, speed, maxParallelism = 0 }: Layout,
-): Promise<ServerProcess> {
+  { controlPlanes, workers, speed, maxParallelism = 0, kubernetes }: Layout,
+): Promise<{ readonly server: ServerProcess; readonly lab: LineProcess }> {
   const offered = [KUBERNETES_VERSION, NEXT.kubernetesVersion];
   const server = cleanup.use(
     await startServerProcess({
@@ -81,7 +85,7 @@ export async function startCluster(
   const startMs = performance.now();
   let step = "joining";
   cleanup.use(showProgress({ server, labs: [lab] }, () => step));
-  await lab.ask({ kernelArgs, count, pace: paceAt(speed) });
+  await lab.ask({ kernelArgs, count, pace: paceAt(speed), kubernetes });
   await untilAll(state, { type: NodeUniqueTokenStatus, holds: () => true }, count, signal);
   step = "creating the cluster";
   const ids = (await state.list(Machine)).map(({ metadata }) => metadata.id);
@@ -129,7 +133,7 @@ export async function startCluster(
   );
   console.error(`The cluster of ${count} machines took ${secondsSince(startMs).toFixed(0)} s`);
   step = "measuring";
-  return server;
+  return { server, lab };
 }
 
 /** The condition that the specs of a type must meet. */
@@ -191,11 +195,11 @@ export async function compare(
   }
 }
 
-/** The numbers of workers that the command line gives, or else these. */
+/** The sizes that the command line gives, or else these. */
 export function readSizes(...defaults: number[]): number[] {
   const wrong = Deno.args.find((size) => !/^[1-9]\d*$/.test(size));
   if (wrong !== undefined) {
-    throw new Error(`"${wrong}" is not a valid size: give a number of workers`);
+    throw new Error(`"${wrong}" is not a valid size: give a positive number`);
   }
   return Deno.args.length > 0 ? Deno.args.map(Number) : defaults;
 }

@@ -48,7 +48,7 @@ async function measure(
   [name, start, { type, holds }]: typeof OPERATIONS[number],
 ): Promise<Figure[]> {
   await using cleanup = new AsyncDisposableStack();
-  const server = await startCluster(cleanup, program, {
+  const { server } = await startCluster(cleanup, program, {
     controlPlanes: 1,
     workers,
     speed: 50,

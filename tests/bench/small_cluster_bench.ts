@@ -34,7 +34,7 @@ const PATCHES = [
 
 async function measure(program: string, workers: number): Promise<Figure[]> {
   await using cleanup = new AsyncDisposableStack();
-  const { state } = await startCluster(cleanup, program, {
+  const { server: { state } } = await startCluster(cleanup, program, {
     controlPlanes: CONTROL_PLANES,
     workers,
     speed: sized(1, 50),
