@@ -5,7 +5,7 @@
 import { codeOf, formatError } from "../../lib/base/errors.ts";
 import { type Reason } from "../../lib/base/reason.ts";
 import { type Risk } from "../../controllers/safety/risk_decision.ts";
-import { findReason } from "../../resources/reasons/catalogue.ts";
+import { adviceOf } from "../../resources/reasons/declared_remedies.ts";
 
 /** The parts of a report, in their order, with their headings. */
 export const SECTIONS = {
@@ -72,9 +72,9 @@ export function linesOf(
   return message === undefined ? [] : [lineOf(status, { code, message }, nextStep)];
 }
 
-/** A line with the documented next step of its reason. */
+/** A line with the remedies of its reason. */
 export function lineOfReason(status: CheckStatus, reason: Reason): CheckLine {
-  return lineOf(status, reason, findReason(reason.code)?.nextStep);
+  return lineOf(status, reason, adviceOf(reason.code));
 }
 
 /** A risk is serious if a server would refuse it, or wait for its acknowledgement. */

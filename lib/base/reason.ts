@@ -3,7 +3,7 @@
 /**
  * Why an operation has not finished, in the form of a Kubernetes condition.
  *
- * Programs decide by `code` and `severity`. The message is for people only: it can contain text from
+ * Programs decide by `code`, `severity` and `subjects`. The message is for people only: it can contain text from
  * users and machines, and it can be reworded at any time.
  *
  * @module
@@ -23,6 +23,9 @@ export const SEVERITIES = ["progress", "blocked", "actionRequired"] as const;
 /** Normal progress has many short waits, so a wait is shown only after it has lasted this long. */
 export const SHOW_WAIT_AFTER_MS = 60_000;
 
+/** Each waiting machine stores its reason, so a long list would grow with the square of a cluster. */
+const MAX_SUBJECTS = 7;
+
 /** One occurrence of a declared reason. */
 export interface Reason {
   /** Stable and published, in PascalCase: `DrainBlockedByPDB`. */
@@ -30,9 +33,17 @@ export interface Reason {
   readonly severity: Severity;
   /** Starts in lower case and has no full stop, so that it can be part of another message. */
   readonly message: string;
+  /** What the message names, such as the machines that an operation waits for. See {@linkcode about}. */
+  readonly subjects?: readonly string[];
   /** When the condition began, if that is stored. Otherwise a wait counts from its first report. */
   readonly sinceMs?: number;
 }
+
+/** A machine is named by its UUID, and a rollout by its ID. */
+export type SubjectKind = "machine" | "rollout";
+
+/** A message, with its subjects if it has any. */
+type Message = string | Pick<Reason, "message" | "subjects">;
 
 /** The documentation of a code, in full sentences. */
 export interface ReasonDefinition {
@@ -40,37 +51,71 @@ export interface ReasonDefinition {
   readonly severity: Severity;
   /** What the code means. */
   readonly description: string;
-  /** What the operator should do, or which event lets Batuta continue. */
-  readonly nextStep: string;
-  /** A command that helps and destroys nothing; its words in angle brackets, such as `<machine>`, are filled in. */
-  readonly command?: string;
+  /** How Batuta continues without help, if that is more than "automatically". */
+  readonly outlook?: string;
   /** The reason is a consequence of other waits, and is shown only when no better cause is known. */
   readonly isSummary?: boolean;
 }
 
-interface Declaration extends Omit<ReasonDefinition, "code"> {
-  readonly message: string | ((...values: never[]) => string);
-}
+/** `resources/reasons/advice.ts` documents the fields, and the catalogue checks their values. */
+type Advice =
+  | string
+  | { readonly description: string } & Partial<Record<"action" | "command" | "loss", unknown>>;
+
+/** The ways to end a problem are declared with its code, and nowhere else. */
+type Declaration =
+  & Omit<ReasonDefinition, "code">
+  & { readonly message: string | ((...values: never[]) => Message) }
+  & (
+    | { readonly severity: Severity; readonly remedies: readonly [Advice, ...Advice[]] }
+    | { readonly severity: "blocked"; readonly outlook: string }
+    | { readonly severity: "progress" }
+  );
 
 /** Creates a {@linkcode Reason} from the values of its message; also carries the documentation. */
-export type ReasonFactory<Message> =
+export type ReasonFactory<Declared extends Declaration> =
   & ReasonDefinition
-  & (Message extends (...values: infer Values) => string ? (...values: Values) => Reason
+  & Pick<Declared, keyof Declared & "remedies">
+  & (Declared["message"] extends (...values: infer Values) => Message
+    ? (...values: Values) => Reason
     : () => Reason);
 
 /** Declares reasons; each key is a code. A reason with a fixed message is allocated only once. */
-export function defineReasons<Table extends Readonly<Record<string, Declaration>>>(
+export function defineReasons<const Table extends Readonly<Record<string, Declaration>>>(
   table: Table,
-): { readonly [Code in keyof Table]: ReasonFactory<Table[Code]["message"]> } {
+): { readonly [Code in keyof Table]: ReasonFactory<Table[Code]> } {
   const factories = Object.entries(table).map(([code, { message, ...info }]) => {
     const { severity } = info;
     const fixed = { code, severity, message };
-    const create = typeof message === "string"
-      ? () => fixed
-      : (...values: never[]) => ({ code, severity, message: message(...values) });
+    const create = typeof message === "string" ? () => fixed : (...values: never[]) => {
+      const made = message(...values);
+      return typeof made === "string"
+        ? { code, severity, message: made }
+        : { code, severity, ...made };
+    };
     return [code, Object.assign(create, { code, ...info })];
   });
   return Object.fromEntries(factories);
+}
+
+/** Adds subjects to a reason, so that no program has to search its message for them. */
+export function about<R extends Pick<Reason, "message" | "subjects">>(
+  reason: R,
+  ids: readonly string[],
+  kind: SubjectKind = "machine",
+): R {
+  const added = ids.filter(Boolean).slice(0, MAX_SUBJECTS).map((id) => `${kind}/${id}`);
+  return added.length === 0
+    ? reason
+    : { ...reason, subjects: [...new Set([...reason.subjects ?? [], ...added])] };
+}
+
+/** The IDs of a reason's subjects of one kind. */
+export function subjectsOf(
+  { subjects = [] }: Pick<Reason, "subjects">,
+  kind: SubjectKind,
+): string[] {
+  return subjects.flatMap((each) => each.startsWith(`${kind}/`) ? each.slice(kind.length + 1) : []);
 }
 
 /** The codes of some reasons. */

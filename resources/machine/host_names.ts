@@ -33,8 +33,8 @@ export function generalMessage(message: string, id: string, name: string): strin
   // A host may be called "etcd" or "worker": such a name is replaced only in quotes.
   const isOwn = (word: string): boolean => word === id || word === name && /[\d-]/.test(name);
   const text = oneLine(message.slice(0, 4 * MAX_GENERAL_LENGTH))
-    .replace(/\[[\da-f]*:[\da-f:]+\](?::\d+)?|\b\d{1,3}(?:\.\d{1,3}){3}:\d+/g, "<address>")
-    .replace(/\d{4}-\d\d-\d\dT[\d:]{8}\.\d+Z/g, "<time>")
+    .replace(/\[[\da-f]*:[\da-f:]+\](?::\d+)?|\b\d{1,3}(?:\.\d{1,3}){3}:\d+/g, "…")
+    .replace(/\d{4}-\d\d-\d\dT[\d:]{8}\.\d+Z/g, "…")
     .replace(/[\w-]+/g, (word) => isOwn(word) ? "<machine>" : word)
     .replaceAll(`"${name || id}"`, '"<machine>"');
   return text.length > MAX_GENERAL_LENGTH

@@ -109,8 +109,13 @@ const WORK = {
 } as const;
 
 /** Converts a ControllerWait from the API to a reason. */
-export function reasonOfWait({ code, severity, reason }: ControllerWaitSpec): Reason {
-  return { code, severity: parseSeverity(severity), message: reason };
+export function reasonOfWait({ code, severity, reason, subjects }: ControllerWaitSpec): Reason {
+  return {
+    code,
+    severity: parseSeverity(severity),
+    message: reason,
+    ...subjects.length > 0 && { subjects },
+  };
 }
 
 /** Whether a wait is worth showing. The controller engine's bookkeeping waits are not. */

@@ -2,9 +2,11 @@
 
 /** Why an etcd backup or restore has not finished. @module */
 
-import { defineReasons } from "../../lib/base/reason.ts";
+import { about, defineReasons } from "../../lib/base/reason.ts";
 import { sh } from "../../lib/base/shell.ts";
 import { listedNames } from "../../lib/base/words.ts";
+import { Fitted } from "./fitted_remedies.ts";
+import { otherwise, READOPT, run } from "./advice.ts";
 
 /** Reasons of etcd backups and restores. */
 export const BackupReason = defineReasons({
@@ -12,32 +14,43 @@ export const BackupReason = defineReasons({
     severity: "actionRequired",
     message: (error: string) => error,
     description: "The last scheduled etcd backup failed.",
-    nextStep: "Fix the cause that the error names. Batuta retries automatically.",
+    remedies: [
+      run(
+        "Fix the cause that the error names, and take a backup.",
+        "batuta ctl backup create <cluster>",
+      ),
+    ],
   },
   EtcdBackupScheduleDisabled: {
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "The cluster has a backup interval, but scheduled backups are not enabled.",
-    nextStep: "Set `enabled: true` in the cluster's `backupconfiguration`, or remove the interval.",
+    remedies: [
+      "Set `enabled: true` in the cluster's `backupconfiguration`, or remove the interval.",
+    ],
   },
   ServerBackupFailed: {
     severity: "actionRequired",
     message: (error: string) => error,
     description: "The last backup of the server's own state failed.",
-    nextStep:
-      "Fix the cause that the error names. Batuta retries a scheduled backup automatically.",
-    command: "batuta ctl backup create --server",
+    remedies: [
+      run(
+        "Fix the cause that the error names, and take a backup.",
+        "batuta ctl backup create --server",
+      ),
+    ],
   },
   MembersNotReadopted: {
     severity: "actionRequired",
     message: (cluster: string, machines: readonly string[]) =>
-      `${
-        listedNames(machines)
-      } joined cluster "${cluster}" after the server's backup: run "${sh`batuta ctl cluster readopt ${cluster}`}"`,
+      about({
+        message: `${
+          listedNames(machines)
+        } joined cluster "${cluster}" after the server's backup: run "${sh`batuta ctl cluster readopt ${cluster}`}"`,
+      }, machines),
     description:
       "Machines run in the cluster, but the restored server state does not list them in their role.",
-    nextStep: "Take the machines back. They are neither wiped nor rebooted.",
-    command: "batuta ctl cluster readopt <cluster>",
+    remedies: [READOPT],
   },
   ClusterDiffersAfterRestore: {
     severity: "actionRequired",
@@ -46,60 +59,78 @@ export const BackupReason = defineReasons({
         others > 0 ? ` (and ${others} more)` : ""
       }`,
     description: "A cluster has changed since the backup from which the server was restored.",
-    nextStep: "Read all differences, and do what each one says. Then resume the cluster.",
-    command: "batuta ctl get restorechecks <cluster> -o yaml",
+    remedies: [
+      Fitted.resolveDifferences,
+      otherwise(
+        "Read all differences, and do what each one says. Then resume the cluster.",
+        "batuta ctl get restorechecks <cluster> -o yaml",
+      ),
+    ],
   },
   InstallationNotConfirmed: {
     severity: "actionRequired",
     message: (cluster: string, machine: string) =>
-      `the installation of machine ${machine} was pending in the server's backup: confirm it with "${sh`batuta ctl cluster readopt ${cluster} --install`}", or remove the machine from its set`,
+      about({
+        message:
+          `the installation of machine ${machine} was pending in the server's backup: confirm it with "${sh`batuta ctl cluster readopt ${cluster} --install`}", or remove the machine from its set`,
+      }, [machine]),
     description: "A restored server installs no machine until a new plan has named it.",
-    nextStep: "Confirm the installation, or remove the machine from its machine set.",
-    command: "batuta ctl cluster readopt <cluster> --install",
+    remedies: [Fitted.confirmInstallations],
   },
   EtcdNotFoundAfterRestore: {
     severity: "actionRequired",
     message: (cluster: string) =>
       `no control plane of the server's backup answers for etcd, but one that joined later may run it: connect the control planes and run "${sh`batuta ctl cluster readopt ${cluster}`}"; if none has joined, run "${sh`batuta ctl cluster readopt ${cluster} --forget-missing`}"`,
     description: "A restored server has not found the control planes that run etcd.",
-    nextStep: "Connect the control planes that joined after the backup, and take them back. " +
-      "If there are none, add `--forget-missing`.",
-    command: "batuta ctl cluster readopt <cluster>",
+    remedies: [READOPT, Fitted.forgetMissing],
   },
   BackupLocationUnavailable: {
     severity: "actionRequired",
     message: (error: string) => error,
     description: "The server cannot use the directory or S3 bucket that stores etcd backups.",
-    nextStep:
-      "For a directory, check its free space and its permissions. For a bucket, check its address and its credentials.",
+    remedies: [{
+      description:
+        "For a folder, check its free space and its permissions. For a bucket, set the right AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and store the bucket again.",
+      command: "batuta ctl backup bucket BUCKET --s3-endpoint URL",
+    }],
   },
   EtcdRestoreInProgress: {
     severity: "progress",
     message: (step = "etcd is being restored") => step,
     description: "etcd is being restored from a backup. Other changes to the cluster wait.",
-    nextStep:
+    outlook:
       "Batuta continues automatically. If a step does not finish, start the etcd restore again.",
   },
   EtcdRestoreWaitingForMachines: {
     severity: "blocked",
     message: (detail: string) => detail,
     description: "An etcd restore needs control plane machines that do not answer.",
-    nextStep:
-      "Bring the control plane machines back, or start the etcd restore again with `--without` to skip them.",
+    remedies: [Fitted.powerOn, {
+      description: "If a control plane is lost for good, start the restore again with `--without`.",
+      loss: { loss: "disk", loses: "the data on that control plane" },
+    }],
   },
   EtcdRestoredWithoutMachines: {
     severity: "blocked",
     message: (machines: string) => `etcd has been restored, and runs without ${machines}`,
     description: "A restore or recovery has finished. The control planes that it left out still " +
       "have the old etcd data, which is wiped when they and all members answer.",
-    nextStep: "Bring these control planes back, or replace them. Do not repeat the restore.",
+    remedies: [
+      Fitted.completeControlPlane,
+      otherwise(
+        "Wait until these control planes and all etcd members answer. Do not repeat the restore.",
+      ),
+    ],
   },
   EtcdRestoreConflict: {
     severity: "actionRequired",
     message: (machine: string, old: string) =>
       `${machine} has joined the old etcd (the one from before the restore), which is running again on ${old}`,
     description: "Control plane machines that were left out of a restore still run the old etcd.",
-    nextStep:
-      "Connect the control plane machines that the etcd restore skipped to the server or power them off, then restore again.",
+    remedies: [{
+      description:
+        "Connect the control planes that the restore skipped to the server, or power them off. Then restore again.",
+      loss: { loss: "data", loses: "all writes after the backup" },
+    }],
   },
 });

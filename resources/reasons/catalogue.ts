@@ -4,6 +4,7 @@
 
 import type { Reason, ReasonDefinition } from "../../lib/base/reason.ts";
 import { EngineReason } from "../../lib/cosi/reasons.ts";
+import type { Advice } from "./advice.ts";
 import { BackupReason } from "./backup.ts";
 import { ClusterReason } from "./cluster.ts";
 import { ConfigReason } from "./config.ts";
@@ -28,10 +29,15 @@ import { UpgradeReason } from "./upgrade.ts";
 import { LastingReason } from "./lasting.ts";
 import { StorageReason } from "./storage.ts";
 
+/** The documentation of a code, with its remedies. */
+export interface DocumentedReason extends ReasonDefinition {
+  readonly remedies?: readonly Advice[];
+}
+
 /** The reasons of one topic. */
 export interface ReasonArea {
   readonly title: string;
-  readonly reasons: readonly ReasonDefinition[];
+  readonly reasons: readonly DocumentedReason[];
 }
 
 /** Every declared reason, by topic. */
@@ -62,20 +68,29 @@ export const REASON_AREAS: readonly ReasonArea[] = [
   area("Any controller", EngineReason),
 ];
 
-const BY_CODE: ReadonlyMap<string, ReasonDefinition> = new Map(
+const BY_CODE: ReadonlyMap<string, DocumentedReason> = new Map(
   REASON_AREAS.flatMap(({ reasons }) => reasons.map((info) => [info.code, info])),
 );
 
-function area(title: string, table: Readonly<Record<string, ReasonDefinition>>): ReasonArea {
+function area(title: string, table: Readonly<Record<string, DocumentedReason>>): ReasonArea {
   return { title, reasons: Object.values(table) };
 }
 
 /** The documentation of a code; `undefined` for a code that this version does not know. */
-export function findReason(code: string): ReasonDefinition | undefined {
+export function findReason(code: string): DocumentedReason | undefined {
   return BY_CODE.get(code);
 }
 
 /** Restores a reason from a status. A missing or unknown code means `progress`. */
-export function storedReason(code: string, message: string): Reason {
-  return { code, severity: findReason(code)?.severity ?? "progress", message };
+export function storedReason(
+  code: string,
+  message: string,
+  subjects: readonly string[] = [],
+): Reason {
+  return {
+    code,
+    severity: findReason(code)?.severity ?? "progress",
+    message,
+    ...subjects.length > 0 && { subjects },
+  };
 }

@@ -1,18 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import {
-  deepStrictEqual,
-  doesNotMatch,
-  match,
-  notStrictEqual,
-  ok,
-  strictEqual,
-} from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
-import { SEVERITIES, type Severity } from "../../lib/base/reason.ts";
+import { defineReasons, SEVERITIES, type Severity } from "../../lib/base/reason.ts";
 import { ClusterMaintenanceSpecSchema } from "../../proto/gen/batuta/maintenance_pb.ts";
 import { findHold } from "../maintenance/hold.ts";
 import { findReason, REASON_AREAS, storedReason } from "./catalogue.ts";
+import { run } from "./advice.ts";
+import { adviceOf, declaredRemedies, fillIn } from "./declared_remedies.ts";
 
 const ALL = REASON_AREAS.flatMap(({ reasons }) => reasons);
 
@@ -109,28 +104,6 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     DiskKeyNotStored ImagesNeedServer ClockUnconfirmed`,
 };
 
-const ADVICE = [
-  ["InvalidConfigPatch", /Fix or delete the config patch/],
-  ["NoInstallDisk", /another install disk/],
-  ["NoControlPlane", /Add a machine to the control plane/],
-  ["ConfigLost", /add it again/],
-  ["LoadBalancerPortsExhausted", /loadBalancer\.portRange/],
-  ["ForeignFinalizer", /remove the finalizer/],
-  ["ResourceNotFound", /Check the name/],
-  ["RepeatedFailure", /keeps retrying/],
-  ["MachineLocked", /Unlock the machine/],
-  ["ClusterLocked", /Unlock the cluster/],
-  ["ClusterPaused", /Resume the cluster/],
-  ["OutsideMaintenanceWindow", /next maintenance window/],
-  ["MachineDisconnected", /power and network/],
-  ["EtcdQuorumAtRisk", /control plane/],
-  ["DrainBlockedByPDB", /PodDisruptionBudget/],
-  ["WaitingForRolloutSlot", /Batuta continues/],
-  ["MachineRebooting", /machine is up/],
-  ["TargetUnreachable", /retries automatically/],
-  ["ConfigInTryMode", /rolled back/],
-] as const;
-
 Deno.test("every code keeps its severity", () => {
   for (const severity of SEVERITIES) {
     const codes = ALL.filter((reason) => reason.severity === severity).map(({ code }) => code);
@@ -138,13 +111,31 @@ Deno.test("every code keeps its severity", () => {
   }
 });
 
-Deno.test("every code has a next step, which is an instruction if action is required", () => {
-  for (const { code, severity, description, nextStep } of ALL) {
-    match(nextStep, /^\S+ \S.*\.$/, code);
-    notStrictEqual(nextStep, description, code);
-    if (severity === "actionRequired") doesNotMatch(nextStep, /^(?:Batuta|Wait|No|The)\b/, code);
+Deno.test("the remedies of a code that requires action are instructions", () => {
+  for (const { code } of ALL.filter(({ severity }) => severity === "actionRequired")) {
+    ok(declaredRemedies(code).length > 0, code);
+    for (const { description } of declaredRemedies(code)) {
+      doesNotMatch(description, /^(?:Batuta|Wait|No|The)\b/, code);
+    }
   }
-  for (const [code, advice] of ADVICE) match(findReason(code)?.nextStep ?? "", advice);
+});
+
+Deno.test("a code that requires action and has no remedy is a type error", () => {
+  const declared = { severity: "actionRequired", message: "m", description: "D." } as const;
+  // @ts-expect-error The remedies are missing.
+  defineReasons({ Missing: declared });
+  // @ts-expect-error The list is empty.
+  defineReasons({ Empty: { ...declared, remedies: [] } });
+  strictEqual(defineReasons({ Fine: { ...declared, remedies: ["Do it."] } }).Fine().code, "Fine");
+});
+
+Deno.test("a command gets quoted values, and is left out if one is missing", () => {
+  const declared = run("Resume.", "batuta ctl rollout resume <cluster>/config");
+  const { action, args, command } = fillIn(declared, { cluster: "a b;$&" });
+  deepStrictEqual([action, args], ["command", ["rollout", "resume", "a b;$&/config"]]);
+  strictEqual(command, "batuta ctl rollout resume 'a b;$&/config'");
+  const without = fillIn(declared, { cluster: "" });
+  deepStrictEqual([without.action, without.args, without.command], ["manual", [], ""]);
 });
 
 Deno.test("the note of a pause does not change its severity", () => {
@@ -163,15 +154,16 @@ Deno.test("the note of a pause does not change its severity", () => {
 
 Deno.test("every code is declared once and is documented", () => {
   for (const definition of ALL) {
-    const { code, description, nextStep, command = "" } = definition;
+    const { code, description } = definition;
     ok(findReason(code) === definition, `${code} is declared twice`);
     match(code, /^[A-Z][A-Za-z]+$/);
-    for (const sentence of [description, nextStep]) match(sentence, /\.$/, code);
-    match(
-      command,
-      /^(?:batuta ctl(?: [\w-]+| <(?:machine|cluster|configpatch|drained|upgrade)>(?:\/[\w<>]+)?)+)?$/,
-      code,
-    );
+    for (const sentence of [description, adviceOf(code)]) match(sentence, /\.$/, code);
+    const remedies = declaredRemedies(code);
+    for (const { command = "" } of remedies) {
+      doesNotMatch(command, /<(?!(?:machine|name|cluster|configpatch|upgrade)>)|["']/, code);
+    }
+    const fallback = remedies.findIndex(({ isFallback }) => isFallback);
+    ok(fallback < 0 || fallback > remedies.findLastIndex(({ advisor }) => advisor), code);
   }
 });
 
@@ -187,6 +179,10 @@ const MAY_ADVISE_ERASING = ["InstallationIncomplete", "MachineNotAccepted"];
 Deno.test("no advice is to erase a machine that may hold etcd or data", () => {
   const erasing =
     /(?:^|[,.:;] |\b(?:or|and|then) )(?:reset|wipe|erase|reinstall|format)\b|\b(?:talosctl reset|machine wipe)\b|--wipe/i;
-  const found = ALL.filter(({ nextStep, command = "" }) => erasing.test(`${nextStep} ${command}`));
+  const found = ALL.filter(({ code }) =>
+    declaredRemedies(code).some(({ description, command = "" }) =>
+      erasing.test(`${description} ${command}`)
+    )
+  );
   deepStrictEqual(found.map(({ code }) => code).sort(), MAY_ADVISE_ERASING);
 });

@@ -2,7 +2,9 @@
 
 /** Why a cluster or a machine set is not ready, or is not deleted yet. @module */
 
-import { defineReasons } from "../../lib/base/reason.ts";
+import { about, defineReasons } from "../../lib/base/reason.ts";
+import { Fitted } from "./fitted_remedies.ts";
+import { otherwise } from "./advice.ts";
 
 /** Reasons about the life cycle of clusters and machine sets. */
 export const ClusterReason = defineReasons({
@@ -11,122 +13,137 @@ export const ClusterReason = defineReasons({
     isSummary: true,
     message: (dependency: string) => `waiting for ${dependency}`,
     description: "The server has not yet generated something that this step needs.",
-    nextStep: "Batuta continues automatically.",
   },
   ParentNotFound: {
     severity: "actionRequired",
     message: (kind: "cluster" | "machine set", id: string) => `${kind} "${id}" does not exist`,
     description: "A label of the resource names a cluster or a machine set that does not exist.",
-    nextStep: "Create the cluster or machine set, or correct the label that refers to it.",
+    remedies: ["Create the cluster or machine set, or correct the label that refers to it."],
   },
   ParentBeingDeleted: {
     severity: "progress",
     message: (kind: "cluster" | "machine set") => `the ${kind} is being deleted`,
     description: "No machine joins a cluster or a machine set that is being deleted.",
-    nextStep: "No action is needed.",
+    outlook: "No action is needed.",
   },
   TalosVersionNotOffered: {
     severity: "actionRequired",
     message: (version: string) => `Talos version "${version}" is not offered by this server`,
     description: "The cluster asks for a Talos version that is not in the server's configuration.",
-    nextStep:
-      "Add the version to `talosVersions` in the server's configuration, or choose another.",
-    command: "batuta ctl get talosversions",
+    remedies: [{
+      description:
+        "Add the version to `talosVersions` in the server's configuration, or choose another.",
+      command: "batuta ctl get talosversions",
+    }],
   },
   ImportInProgress: {
     severity: "progress",
     message: (blockers: string) => `the import has not finished: ${blockers}`,
     description: "The server has not yet compared every machine of an imported cluster.",
-    nextStep: "Batuta continues when every machine is connected and has been checked.",
-    command: "batuta ctl get clusterimportstatuses -o yaml",
+    outlook: "Batuta continues when every machine is connected and has been checked.",
   },
   ImportChangesMachines: {
     severity: "actionRequired",
     message: (changes: string) => `the import would change running machines: ${changes}`,
     description: "The generated configuration or image differs from the one that a machine runs.",
-    nextStep: "Correct the config patches, or unlock the cluster with `--accept-changes`.",
-    command: "batuta ctl get machinependingupdates -o yaml",
+    remedies: [{
+      description: "Correct the config patches.",
+      command: "batuta ctl get machinependingupdates -o yaml",
+    }, {
+      description: "Unlock the cluster with `--accept-changes`.",
+      loss: { loss: "availability", loses: "the running configuration; machines may reboot" },
+    }],
   },
   NoControlPlane: {
     severity: "actionRequired",
     message: "the cluster has no control plane",
     description: "etcd cannot be bootstrapped, because the control plane has no machines.",
-    nextStep: "Add a machine to the control plane machine set.",
+    remedies: ["Add a machine to the control plane machine set."],
   },
   ControlPlaneDisconnected: {
     severity: "progress",
     isSummary: true,
     message: "no control plane is connected to the Batuta server",
     description: "The load balancer of the Kubernetes API has no control plane machine to use.",
-    nextStep: "Batuta continues when a control plane machine connects.",
+    outlook: "Batuta continues when a control plane machine connects.",
   },
   WaitingForBootstrap: {
     severity: "progress",
     isSummary: true,
     message: "waiting for a control plane to be ready to bootstrap etcd",
     description: "etcd is bootstrapped when the first control plane machine has booted.",
-    nextStep: "Batuta continues automatically.",
   },
   BootstrapMachineNotReady: {
     severity: "blocked",
     message: (machine: string) =>
-      `etcd may have been bootstrapped on machine ${machine}, which is not ready`,
+      about({
+        message: `etcd may have been bootstrapped on machine ${machine}, which is not ready`,
+      }, [machine]),
     description: "Bootstrapping a second machine could create two separate etcd clusters.",
-    nextStep:
-      "Bring the machine that may hold etcd back online, or remove it from the cluster and then " +
-      "force-remove it with `ctl machine release`, which leaves the cluster's keys on its disk.",
+    remedies: [Fitted.powerOn, otherwise("Repair the machine that may hold etcd."), {
+      description:
+        "If it is lost for good, remove it from the cluster, and force that with `ctl machine release`.",
+      loss: { loss: "data", loses: "any etcd data on it; its disk keeps the cluster's keys" },
+    }],
   },
   LoadBalancerPortsExhausted: {
     severity: "actionRequired",
     message: (first: number, last: number) =>
       `all load balancer ports from ${first} to ${last} are in use`,
     description: "Each cluster needs one port for the load balancer of its Kubernetes API.",
-    nextStep: "Widen `loadBalancer.portRange` in the server's configuration.",
+    remedies: ["Widen `loadBalancer.portRange` in the server's configuration."],
   },
   WorkerPortUnavailable: {
     severity: "actionRequired",
     message: (detail: string) =>
       `the server cannot listen on port 6443 of its tunnel address: ${detail}`,
     description: "Workers use this port when they cannot reach a control plane directly.",
-    nextStep:
+    remedies: [
       "Bind the other listener on port 6443 to `0.0.0.0` or to one address instead of `[::]`, " +
       "or set `wireguard.mode: user`.",
+    ],
   },
   KubernetesAPINotReady: {
     severity: "progress",
     isSummary: true,
     message: (detail = "") => `the Kubernetes API is not ready${detail && `: ${detail}`}`,
     description: "The Kubernetes API server does not answer on one or more control plane machines.",
-    nextStep: "Batuta continues when the Kubernetes API is ready.",
+    outlook: "Batuta continues when the Kubernetes API is ready.",
   },
   KubernetesAPIDown: {
     severity: "blocked",
     message: "the Kubernetes API is unreachable",
     description: "No API server of a cluster that has been ready answers, and no planned change " +
       "explains that. `ctl explain` and the web interface report this code.",
-    nextStep: "Check the control plane machines, their etcd members and their API servers.",
-    command: "batuta ctl cluster status <cluster>",
+    remedies: [
+      Fitted.repairControlPlanes,
+      otherwise(
+        "Check the control plane machines, their etcd members and their API servers.",
+        "batuta ctl cluster status <cluster>",
+      ),
+    ],
   },
   DuplicateHostname: {
     severity: "actionRequired",
     message: (detail: string) => detail,
     description:
       "Kubernetes identifies a node by its name, so host names must be unique in a cluster.",
-    nextStep: "Give each machine its own host name with a config patch for that machine.",
+    remedies: ["Give each machine its own host name with a config patch for that machine."],
   },
   MachineSetConfigErrors: {
     severity: "actionRequired",
     isSummary: true,
     message: (detail: string) => detail,
     description: "One or more machines of the machine set have a configuration error.",
-    nextStep: "Fix the configuration error of each machine.",
-    command: "batuta ctl cluster status <cluster>",
+    remedies: [{
+      description: "Fix the configuration error of each machine.",
+      command: "batuta ctl cluster status <cluster>",
+    }],
   },
   DeletingDependents: {
     severity: "progress",
     isSummary: true,
     message: (dependents: string) => `waiting for the removal of ${dependents}`,
     description: "A cluster or a machine set is deleted after its machines and other resources.",
-    nextStep: "Batuta continues automatically.",
   },
 });

@@ -3,6 +3,8 @@
 /** Why a machine configuration has not been generated or applied. @module */
 
 import { defineReasons } from "../../lib/base/reason.ts";
+import { Fitted } from "./fitted_remedies.ts";
+import { otherwise } from "./advice.ts";
 
 /** Reasons about machine configurations. */
 export const ConfigReason = defineReasons({
@@ -11,44 +13,55 @@ export const ConfigReason = defineReasons({
     message: (error: string) => error,
     description: "A config patch cannot be applied, or makes the machine configuration invalid. " +
       "The machine keeps its last valid configuration.",
-    nextStep: "Fix or delete the config patch.",
-    command: "batuta ctl edit configpatch <configpatch>",
+    remedies: [{
+      description: "Fix or delete the config patch.",
+      command: "batuta ctl patch edit <configpatch>",
+    }, Fitted.undoBlockingPatches],
   },
   InvalidConfig: {
     severity: "actionRequired",
     message: (error: string) => error,
     description: "The machine configuration is invalid, or Talos rejected it.",
-    nextStep: "Fix the config patch or the cluster setting that sets the field in the error.",
-    command: "batuta ctl get configpatches",
+    remedies: [
+      Fitted.undoSuspects,
+      otherwise(
+        "Fix the config patch or the cluster setting that sets the field in the error.",
+        "batuta ctl patch list --cluster <cluster>",
+      ),
+    ],
   },
   MachineVariableMissing: {
     severity: "actionRequired",
     message: (name: string, cause: string) => `$(machine:${name}) has no value: ${cause}`,
     description:
       "A config patch uses a variable that no host name pattern or address pool provides.",
-    nextStep: "Annotate the machine set with a pattern or a pool, or remove the reference.",
+    remedies: ["Annotate the machine set with a pattern or a pool, or remove the reference."],
   },
   AddressPoolExhausted: {
     severity: "actionRequired",
     message: (pool: string, holders: string) => `the pool ${pool} has no free address${holders}`,
     description: "Every address of the pool is assigned to another machine, or in use by one.",
-    nextStep: "Add a range to the pool, or remove a machine. Batuta continues automatically.",
-    command: "batuta ctl get machineassignments",
+    remedies: [{
+      description: "Add a range to the pool, or remove a machine. Batuta continues automatically.",
+      command: "batuta ctl get machineassignments",
+    }],
   },
   SecretNotFound: {
     severity: "actionRequired",
     message: (name: string) => `the cluster has no secret "${name}"`,
     description: "A config patch or a manifest group refers to a secret that does not exist. " +
       "Machines and Kubernetes objects stay as they are.",
-    nextStep: 'Set the secret with "batuta ctl secret set", or remove the reference.',
-    command: "batuta ctl secret list",
+    remedies: [{
+      description: 'Set the secret with "batuta ctl secret set", or remove the reference.',
+      command: "batuta ctl secret list",
+    }],
   },
   NoInstallDisk: {
     severity: "actionRequired",
     message: (detail: string) => detail,
     description:
       "The server can choose none of the machine's disks, or the chosen install disk is missing.",
-    nextStep: "Choose another install disk, or add a suitable disk to the machine.",
+    remedies: ["Choose another install disk, if the machine has a suitable one.", Fitted.emptyDisk],
   },
   ConfigInTryMode: {
     severity: "progress",
@@ -57,7 +70,7 @@ export const ConfigReason = defineReasons({
         ? "the configuration is applied in try mode and is not confirmed yet"
         : `the machine does not answer in try mode; Talos rolls the configuration back after ${rollbackAfter}`,
     description: "Talos rolls back a network change unless the server can still reach the machine.",
-    nextStep: "Batuta continues when the machine answers or has rolled back its new configuration.",
+    outlook: "Batuta continues when the machine answers or has rolled back its new configuration.",
   },
   ConfigRollbackOverdue: {
     severity: "actionRequired",
@@ -65,15 +78,20 @@ export const ConfigReason = defineReasons({
       "the machine has not reconnected after a configuration in try mode, which Talos should have rolled back automatically",
     description:
       "The machine stayed unreachable after Talos should have rolled back its configuration.",
-    nextStep: "Power-cycle the machine. It boots with the previous configuration.",
+    remedies: [Fitted.powerCycle],
   },
   ConfigLost: {
     severity: "actionRequired",
     message: "the machine is in maintenance although it was configured",
     description:
       "A cluster machine booted into maintenance mode, so its disk was wiped or replaced.",
-    nextStep:
-      "Check that the machine did not boot from its boot media by mistake. If its disk is new or " +
-      "empty, remove the machine from its cluster and add it again.",
+    remedies: [
+      {
+        description: "Remove the boot media, and boot the machine from its disk.",
+        action: "bootFromDisk",
+      },
+      Fitted.replaceMachines,
+      Fitted.continueReplacement,
+    ],
   },
 });

@@ -3,13 +3,19 @@
 /** What `batuta ctl doctor` finds on a server that works, but is not prepared for a failure. @module */
 
 import { defineReasons } from "../../lib/base/reason.ts";
+import { type Advice, run } from "./advice.ts";
 
-function finding(description: string, nextStep: string) {
+const SET_BUCKET: Advice = {
+  description: "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and choose a bucket.",
+  command: "batuta ctl backup bucket BUCKET --s3-endpoint URL",
+};
+
+function finding(description: string, ...remedies: [Advice, ...Advice[]]) {
   return {
     severity: "actionRequired",
     message: (detail: string) => detail,
     description,
-    nextStep,
+    remedies,
   } as const;
 }
 
@@ -17,35 +23,65 @@ function finding(description: string, nextStep: string) {
 export const DoctorReason = defineReasons({
   BackupLocationMissing: finding(
     "The server has neither a backup folder nor a bucket, so nothing is backed up.",
-    "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and choose a bucket.",
+    SET_BUCKET,
   ),
   BackupOnStateDisk: finding(
     "The backups would be lost together with the state that they protect.",
-    "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and choose a bucket. Or mount another disk at etcdBackup.folder.",
+    SET_BUCKET,
+    "Mount another disk at etcdBackup.folder.",
   ),
   ServerBackupOutdated: finding(
     "The server has no backup of its own state from the last two intervals, or two days without a schedule.",
-    "Take a backup now.",
+    run("Take a backup now.", "batuta ctl backup create --server"),
   ),
   EtcdBackupOutdated: finding(
     "The cluster has no etcd backup from the last two intervals, or two days without a schedule.",
-    "Take a backup now.",
+    run("Take a backup now.", "batuta ctl backup create <cluster>"),
   ),
   NotificationTargetMissing: finding(
     "The server sends no notifications of outages, failed backups or expiring certificates.",
-    "Add a webhook, or a target of another type.",
+    {
+      description: "Add a webhook, or a target of another type.",
+      command: "batuta ctl notification create on-call --type webhook --url URL",
+    },
   ),
   CredentialExpiring: finding(
     "A CA expires within 90 days, or a certificate, a key or the default join token within 14 days.",
-    "Renew it before it expires.",
+    {
+      description:
+        "Renew a key or a join token, or rotate a cluster's Talos or Kubernetes CA, before it expires.",
+      when: "renewable",
+    },
+    {
+      description:
+        "For another CA of a cluster, which Batuta cannot rotate: move the workloads to a new cluster in time.",
+      when: "cluster_ca",
+    },
+    {
+      description:
+        "For the API's CA: set api.tls, or move ca.pem and ca.key out of api.directory to get a new one. Every client must then trust the new certificate.",
+      when: "api_ca",
+    },
+    {
+      description:
+        "For a TLS certificate: replace its files, or with ACME read the server's log for the failed renewal. Then send SIGHUP to the server.",
+      when: "tls_certificate",
+    },
   ),
   AccessOrphaned: finding(
     "An access rule, a token or a secret names an account or a cluster that does not exist.",
-    "Remove it, unless it is meant for an account or a cluster that you will create.",
+    {
+      description:
+        "Remove it, unless it is meant for an account or a cluster that you will create.",
+      loss: { loss: "change", loses: "the rule, the token or the secret" },
+    },
   ),
   EvenControlPlaneCount: finding(
     "With an even number of members, etcd survives no more failures than with one member fewer.",
-    "Add a free machine to the control plane.",
+    {
+      description: "Add a free machine to the control plane.",
+      loss: { loss: "disk", loses: "the content of the install disk that the plan names" },
+    },
   ),
   QuorumInOneDomain: finding(
     "etcd loses its quorum if one failure domain fails. It needs control planes in at least three domains.",
@@ -57,7 +93,11 @@ export const DoctorReason = defineReasons({
   ),
   CoreDNSOnOneNode: finding(
     "All CoreDNS replicas run on one node. If it fails, pods have no DNS until Kubernetes replaces them, five minutes later.",
-    "Delete one replica. The other keeps answering, and the scheduler prefers another node for the new one.",
+    {
+      description:
+        "Delete one replica. The other keeps answering, and the scheduler prefers another node for the new one.",
+      loss: { loss: "availability", loses: "one replica, for some seconds" },
+    },
   ),
   PodMTULowered: finding(
     "Cilium gives pods the smallest MTU of a node's network interfaces, and the tunnel to the server has 1280.",
@@ -81,11 +121,14 @@ export const DoctorReason = defineReasons({
   ),
   SurveyIncomplete: finding(
     "The server could not read which CNI settings, operators or tools a cluster has.",
-    "Fix the error of the Kubernetes API. The server tries again.",
+    "Fix the error of the Kubernetes API, and run the doctor again.",
   ),
   DeletionProtectionOff: finding(
     "One command, or one deleted file in git, can wipe the cluster.",
-    "Turn on its deletion protection.",
+    run(
+      "Turn on its deletion protection.",
+      "batuta ctl cluster set <cluster> --deletion-protection on",
+    ),
   ),
   HealthCheckIneffective: finding(
     "A health check does not pass, or its query has too short a range, so it would not stop a bad patch.",
@@ -93,7 +136,16 @@ export const DoctorReason = defineReasons({
   ),
   VersionUnsupported: finding(
     "The cluster's Talos or Kubernetes is deprecated, not offered, incompatible with the other, or too old for fixes.",
-    "Upgrade the cluster, one step after another.",
+    {
+      description: "Upgrade the cluster, one step after another.",
+      loss: { loss: "availability", loses: "each machine in turn, for a reboot or a restart" },
+      when: "offered",
+    },
+    {
+      description:
+        "If the server offers no upgrade to supported versions, add the missing releases first.",
+      when: "notOffered",
+    },
   ),
   TalosNewerThanServer: finding(
     "A cluster or the image factory has a Talos release that is newer than this Batuta.",
@@ -101,6 +153,6 @@ export const DoctorReason = defineReasons({
   ),
   RecommendedSettingOff: finding(
     "The server's configuration lacks a setting that `batuta init` writes.",
-    "Set the key and restart the server. With Compose, edit batuta.yaml on the host; with Helm, the value config.",
+    "Keep a copy of the state key outside this host. Or, if the owners of the recovery keys may read the secrets of all clusters, set the keys for the server too and restart it.",
   ),
 });

@@ -10,14 +10,16 @@ export const EncryptionReason = defineReasons({
     severity: "actionRequired",
     message: (reason: string) => `the machine cannot unlock an encrypted volume: ${reason}`,
     description: "The server's KMS refused to seal or unseal a disk key of the machine.",
-    nextStep: "Remove the cause. Talos tries again every 30 seconds.",
-    command: "batuta ctl machine logs <machine>",
+    remedies: [{
+      description: "Remove the cause. Talos tries again every 30 seconds.",
+      command: "batuta ctl machine logs <machine>",
+    }],
   },
   DiskEncryptionUnsafe: {
     severity: "actionRequired",
     message: (reason: string) => `the machine would not boot with encrypted disks: ${reason}`,
     description: "The machine gets no configuration, because it could not unlock or encrypt " +
       "its volumes afterward.",
-    nextStep: "Remove the cause, or replace the machine.",
+    remedies: ["Remove the cause that the message names, or choose another machine."],
   },
 });

@@ -2,34 +2,42 @@
 
 /** Why a change to etcd or to a control plane machine must wait. @module */
 
-import { defineReasons } from "../../lib/base/reason.ts";
+import { about, defineReasons } from "../../lib/base/reason.ts";
+import { Fitted } from "./fitted_remedies.ts";
+import { FREE_DISK, otherwise } from "./advice.ts";
 
 /** Reasons of etcd membership and quorum checks. */
 export const EtcdReason = defineReasons({
   EtcdQuorumLost: {
     severity: "actionRequired",
     message: (down: readonly string[], total: number, condition: string) =>
-      `etcd has lost its quorum: ${down.length} of ${total} control planes ` +
-      `${down.length === 1 ? "is" : "are"} ${condition} (${down.join(", ")})`,
+      about({
+        message: `etcd has lost its quorum: ${down.length} of ${total} control planes ` +
+          `${down.length === 1 ? "is" : "are"} ${condition} (${down.join(", ")})`,
+      }, down),
     description: "Half or more of the etcd members are down, so the Kubernetes API does not " +
       "work. Running pods continue. `ctl explain` and the web interface report this code.",
-    nextStep:
-      "Bring back the control planes that are down. If they are lost for good, recover etcd with " +
-      "`ctl cluster recover`. Keep every control plane that still runs: it has the data.",
+    remedies: [
+      Fitted.regainQuorum,
+      otherwise(
+        "Bring back the control planes that are down. Keep every one that still runs: it has the data.",
+      ),
+    ],
   },
   EtcdQuorumAtRisk: {
     severity: "blocked",
     message: (detail: string) => detail,
     description: "etcd would lose its quorum if another member became unavailable now.",
-    nextStep: "Bring the unhealthy control plane machines back, or replace them.",
-    command: "batuta ctl cluster status <cluster>",
+    remedies: [
+      Fitted.repairControlPlanes,
+      otherwise("Make all etcd members healthy.", "batuta ctl cluster status <cluster>"),
+    ],
   },
   WaitingForEtcd: {
     severity: "progress",
     message: (detail: string) => detail,
     description: "A rollout checks the etcd members before and after it changes a control plane.",
-    nextStep: "Batuta continues when the other etcd members are healthy.",
-    command: "batuta ctl cluster status <cluster>",
+    outlook: "Batuta continues when the other etcd members are healthy.",
   },
   WaitingForEtcdJoin: {
     severity: "progress",
@@ -37,8 +45,7 @@ export const EtcdReason = defineReasons({
       `control planes join etcd one at a time: waiting for ${machines}`,
     description: "etcd accepts one new member at a time, so this control plane gets its " +
       "configuration when the one before it has joined.",
-    nextStep: "Batuta continues when that machine has joined etcd, or after 10 minutes.",
-    command: "batuta ctl cluster status <cluster>",
+    outlook: "Batuta continues when that machine has joined etcd, or after 10 minutes.",
   },
   EtcdDataLost: {
     severity: "actionRequired",
@@ -51,8 +58,11 @@ export const EtcdReason = defineReasons({
       " by deleting the control plane machine set and creating it again with a bootstrapSpec; " +
       "without a bootstrapSpec, the cluster starts with an empty etcd",
     description: "Every control plane machine has lost its disk, and with it the data of etcd.",
-    nextStep: "Keep the cluster. Delete its control plane machine set, and create the set again " +
-      "with a `bootstrapSpec` that names a backup.",
+    remedies: [{
+      description:
+        "Keep the cluster. Delete its control plane machine set, and create the set again with a `bootstrapSpec` that names a backup.",
+      loss: { loss: "data", loses: "all writes after that backup" },
+    }],
   },
   EtcdNoSpace: {
     severity: "actionRequired",
@@ -62,11 +72,7 @@ export const EtcdReason = defineReasons({
         ? "a defragmentation ends the alarm, unless the current data fills the quota"
         : "only a larger quota ends the alarm"),
     description: "An etcd database has reached its quota, so Kubernetes can only be read.",
-    nextStep:
-      "Defragment etcd, which also compacts it and disarms the alarm. If that frees no space, " +
-      "raise `cluster.etcd.extraArgs.quota-backend-bytes` and reboot the control planes " +
-      'without a drain, as "etcd is full" in the troubleshooting guide describes.',
-    command: "batuta ctl cluster defragment <cluster>",
+    remedies: [Fitted.freeEtcdSpace],
   },
   EtcdCorrupt: {
     severity: "actionRequired",
@@ -75,8 +81,11 @@ export const EtcdReason = defineReasons({
     description:
       "The data of an etcd member differs from that of the others. Batuta never disarms " +
       "this alarm.",
-    nextStep: "Remove the machine that the alarm names from the cluster, without a drain, and " +
-      "check its disk and memory. Then run `talosctl etcd alarm disarm`.",
+    remedies: [{
+      description:
+        "Remove the machine that the alarm names from the cluster, without a drain, and check its disk and memory. Then run `talosctl etcd alarm disarm`.",
+      loss: { loss: "disk", loses: "the local volumes of that machine" },
+    }],
   },
   EtcdNearQuota: {
     severity: "actionRequired",
@@ -84,51 +93,55 @@ export const EtcdReason = defineReasons({
       `etcd will refuse all writes at its quota: ${sizes}` +
       (gains ? "" : ", so a defragmentation frees little"),
     description: "An etcd database has reached 80% of its quota.",
-    nextStep:
-      "Defragment etcd. If most of the database is in use, first delete Kubernetes objects " +
-      "and wait ten minutes, or raise `cluster.etcd.extraArgs.quota-backend-bytes` and reboot " +
-      "the control planes.",
-    command: "batuta ctl cluster defragment <cluster>",
+    remedies: [Fitted.freeEtcdSpace],
   },
   EtcdDefragmenting: {
     severity: "progress",
     message: (step: string) => step,
     description: "The server defragments the etcd members, one at a time.",
-    nextStep: "Batuta continues automatically.",
   },
   EtcdMemberUnhealthy: {
     severity: "blocked",
     message: (detail: string) => detail,
     description: "A defragmentation blocks one etcd member, so all control planes must be healthy.",
-    nextStep: "Bring the unhealthy control plane machine back, or replace it.",
-    command: "batuta ctl cluster status <cluster>",
+    remedies: [
+      Fitted.repairControlPlanes,
+      Fitted.releaseAwaited,
+      otherwise("Make all etcd members healthy.", "batuta ctl cluster status <cluster>"),
+    ],
   },
   EtcdDiskTooFull: {
     severity: "blocked",
     message: (machine: string, needed: string, free: string) =>
-      `a copy of the etcd database needs ${needed} of free disk space on ${machine}, which has ${free}`,
+      about({
+        message:
+          `a copy of the etcd database needs ${needed} of free disk space on ${machine}, which has ${free}`,
+      }, [machine]),
     description: "A defragmentation writes a second copy of the database.",
-    nextStep: "Free disk space on that machine, for example by removing unused images.",
+    remedies: [FREE_DISK],
   },
   EtcdDefragmentationFailed: {
     severity: "blocked",
     message: (error: string) => `the last defragmentation of etcd has ended early: ${error}`,
     description: "etcd still needs a defragmentation.",
-    nextStep: "Batuta tries again after an hour, or sooner if etcd is full and space can be freed.",
-    command: "batuta ctl cluster defragment <cluster>",
+    remedies: [
+      "Fix the cause that the error names. Batuta tries again after an hour, or sooner if etcd is full; `ctl cluster defragment` does so now.",
+    ],
   },
   EtcdMembersUnknown: {
     severity: "progress",
     isSummary: true,
     message: (error: string) => error,
     description: "The server could not read the list of etcd members for its periodic audit.",
-    nextStep: "Batuta retries automatically.",
+    outlook: "Batuta retries automatically.",
   },
   EtcdMemberWithoutMachine: {
     severity: "blocked",
     message: (detail: string) => detail,
     description: "etcd has a member that runs on no machine of the cluster.",
-    nextStep:
-      "Batuta removes the orphaned etcd member when that is safe. The message says what it is waiting for.",
+    remedies: [
+      Fitted.liftHold,
+      otherwise("Do what the message says. Batuta removes the orphaned member when that is safe."),
+    ],
   },
 });

@@ -12,27 +12,26 @@ export const GitSourceReason = defineReasons({
     severity: "progress",
     message: "the sync has not finished",
     description: "A git source is new, or its changes are being written.",
-    nextStep: "Batuta continues automatically.",
   },
   GitWaitingForDeletion: {
     severity: "progress",
     message: (resource: string) => `the sync continues when ${resource} is deleted`,
     description: "The rest of a commit needs a machine or a name that is still being released.",
-    nextStep: "Batuta continues automatically.",
   },
   GitUpgradeInProgress: {
     severity: "progress",
     message: (upgrade: string, detail: string) => `staged upgrade ${upgrade}: ${detail}`,
     description:
       "The commit is applied, except for the versions or patches that a staged upgrade rolls out.",
-    nextStep: "Follow it with `batuta ctl fleet status`.",
+    outlook: "Follow it with `batuta ctl fleet status`.",
   },
   GitUpgradeStopped: {
     severity: "actionRequired",
     message: (upgrade: string, detail: string) => `staged upgrade ${upgrade}: ${detail}`,
     description: "The staged upgrade of a commit has failed, or cannot be planned.",
-    nextStep:
+    remedies: [
       "Revert the commit, push a correction, or fix the cause and run `batuta ctl rollout resume fleet/NAME`.",
+    ],
   },
   GitUpgradeIncomplete: {
     severity: "actionRequired",
@@ -42,13 +41,13 @@ export const GitSourceReason = defineReasons({
     description:
       "A cluster keeps older versions or patches than its template, because its staged upgrade " +
       "was aborted or left it out.",
-    nextStep: "Run the command in the message, or change them in the repository.",
+    remedies: ["Run the command in the message, or change them in the repository."],
   },
   GitFetchFailed: {
     severity: "blocked",
     message: (error: string) => error,
     description: "The git server is unreachable, too slow or faulty. Nothing was changed.",
-    nextStep: "Check the URL, the network and the CA. Batuta retries automatically.",
+    remedies: ["Check the URL, the network and the CA. Batuta retries automatically."],
   },
   GitSecretMissing: {
     severity: "actionRequired",
@@ -56,84 +55,86 @@ export const GitSourceReason = defineReasons({
       `a secret of the source is not set for its URL and CA; run "${sh`batuta ctl secret set ${origin} ${name}`}"`,
     description:
       "A git source names a secret that does not exist for the origin of its URL, or that was set before the source had its CA.",
-    nextStep: "Run the command in the message, or correct the URL or the name.",
+    remedies: ["Run the command in the message, or correct the URL or the name."],
   },
   GitAccessDenied: {
     severity: "actionRequired",
     message: (error: string) => error,
     description: "The git server refused the credentials, or has no such repository or ref.",
-    nextStep: "Correct the URL, ref or credentials with `batuta ctl source create --replace`.",
+    remedies: ["Correct the URL, ref or credentials with `batuta ctl source create --replace`."],
   },
   GitHostKeyChanged: {
     severity: "actionRequired",
     message: (error: string) => error,
     description: "The SSH server presented a host key that the source does not trust.",
-    nextStep:
+    remedies: [
       "Verify the new key with the git server's operator, then pass it to `batuta ctl source create --replace --host-key`.",
+    ],
   },
   GitLimitExceeded: {
     severity: "actionRequired",
     message: (error: string) => error,
     description: "The commit exceeds a size limit of git sources. Nothing was changed.",
-    nextStep: "Move the cluster definitions to a smaller repository, branch or path.",
+    remedies: ["Move the cluster definitions to a smaller repository, branch or path."],
   },
   GitCommitInvalid: {
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "The commit has invalid files, or nothing to apply. Nothing was changed.",
-    nextStep: "Fix the files that `batuta ctl source status` lists, and push a new commit.",
+    remedies: ["Fix the files that `batuta ctl source status` lists, and push a new commit."],
   },
   GitAccountMissing: {
     severity: "actionRequired",
     message: (account: string) => `the account "${account}" of the source no longer exists`,
     description: "The account whose permissions a git source uses was removed.",
-    nextStep: "Choose an account with `batuta ctl source create --replace --account`.",
+    remedies: ["Choose an account with `batuta ctl source create --replace --account`."],
   },
   GitOwnershipConflict: {
     severity: "actionRequired",
     message: (conflict: string) => conflict,
     description: "A resource can have only one manager.",
-    nextStep: "Remove the definition from this source, or remove the other source.",
+    remedies: ["Remove the definition from this source, or remove the other source."],
   },
   GitChangesRefused: {
     severity: "actionRequired",
     message: (resource: string, error: string) =>
       `the changes of ${resource} are refused: ${error}`,
     description: "A change is invalid, or the source's account may not make it.",
-    nextStep:
+    remedies: [
       "Fix the errors that `batuta ctl source status` lists, or give the account the missing role.",
+    ],
   },
   GitConfirmationRequired: {
     severity: "actionRequired",
     message: (resource: string) =>
       `syncing ${resource} deletes data or wipes machines, and waits for a confirmation`,
     description: "A git source changes nothing of a cluster until an Admin confirms its data loss.",
-    nextStep: "Review `batuta ctl source status` and run the command that it prints, or revert.",
+    remedies: ["Review `batuta ctl source status` and run the command that it prints, or revert."],
   },
   GitRiskNotAcknowledged: {
     severity: "actionRequired",
     message: (risks: string) => `the commit waits for an acknowledgement: ${risks}`,
     description: "A git source does not apply a change that may strand a machine or destroy data.",
-    nextStep: "Fix or revert the commit, or run the command in the message.",
+    remedies: ["Fix or revert the commit, or run the command in the message."],
   },
   GitSourceSuspended: {
     severity: "actionRequired",
     message: (...details: PauseDetails) =>
       `the server differs from the commit, and the source is ${describePause(...details)}`,
     description: "A suspended git source lists its changes, but applies none.",
-    nextStep: "Review the changes, then run `batuta ctl rollout resume source/NAME`.",
+    remedies: ["Review the changes, then run `batuta ctl rollout resume source/NAME`."],
   },
   GitHeldAfterRestore: {
     severity: "blocked",
     message: (cluster: string) =>
       `the server state was restored from a backup, and cluster "${cluster}" is still paused`,
     description: "Git sources apply nothing while a state restore keeps a cluster paused.",
-    nextStep: "Review `batuta ctl get restorechecks -o yaml`, then resume the cluster.",
+    remedies: ["Review `batuta ctl get restorechecks -o yaml`, then resume the cluster."],
   },
   GitSyncInterrupted: {
     severity: "blocked",
     message: (error: string) => error,
     description: "A sync stopped before its last write, for example after a concurrent change.",
-    nextStep: "Batuta retries automatically, and writes the remaining changes.",
+    outlook: "Batuta retries automatically, and writes the remaining changes.",
   },
 });

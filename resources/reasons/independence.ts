@@ -3,6 +3,7 @@
 /** Why a cluster does not boot without the server, or runs on a clock that may be wrong. @module */
 
 import { defineReasons } from "../../lib/base/reason.ts";
+import { run } from "./advice.ts";
 
 /** Only `ClockUnconfirmed` is a controller's wait. The others make up a cluster's verdict. */
 export const IndependenceReason = defineReasons({
@@ -12,8 +13,12 @@ export const IndependenceReason = defineReasons({
       "server and discovery, the node is NotReady and has no Talos API",
     description:
       "A worker's configuration names no control plane. Talos forgets discovered members at boot. A running worker that has discovered none is NotReady within a minute of a server outage.",
-    nextStep:
-      "Give the workers the addresses of their control planes; nothing reboots. A VIP or another endpoint of the cluster's own works too.",
+    remedies: [
+      run(
+        "Give the workers the addresses of their control planes; nothing reboots. A VIP or another endpoint of the cluster's own works too.",
+        "batuta ctl cluster set <cluster> --boot-without-server on",
+      ),
+    ],
   },
   KubePrismOff: {
     severity: "actionRequired",
@@ -21,8 +26,11 @@ export const IndependenceReason = defineReasons({
       "loses the Kubernetes API whenever the server is down",
     description:
       "Without KubePrism, a node calls only the cluster's endpoint, which is in the server.",
-    nextStep:
-      "Give the cluster its own control plane endpoint, or remove the patch that switches KubePrism off.",
+    remedies: [{
+      description:
+        "Give the cluster its own control plane endpoint, or remove the patch that switches KubePrism off.",
+      command: "batuta ctl cluster set <cluster> --control-plane-endpoint URL",
+    }],
   },
   ControlPlaneListOutdated: {
     severity: "actionRequired",
@@ -30,8 +38,10 @@ export const IndependenceReason = defineReasons({
       `the control planes are at ${wanted}, but the running configuration lists ${listed}`,
     description:
       "A worker has not received the current addresses of its control planes. That usually takes seconds.",
-    nextStep:
-      "End what holds the machines back, which `explain` names: a pause, a lock, drift or a lost connection.",
+    remedies: [{
+      description: "End what holds the machines back: a pause, a lock, drift or a lost connection.",
+      command: "batuta ctl explain <machine>",
+    }],
   },
   EndpointIsOneControlPlane: {
     severity: "actionRequired",
@@ -39,42 +49,59 @@ export const IndependenceReason = defineReasons({
       `the endpoint ${host} leads only to the control plane ${machine}, so the node does not boot while that machine is off`,
     description:
       "The cluster has three or more control planes, but its endpoint is the address of one, or a VIP that only one has.",
-    nextStep:
-      "Give the workers the addresses of all control planes; nothing reboots. A VIP on all control planes works too.",
+    remedies: [
+      run(
+        "Give the workers the addresses of all control planes; nothing reboots. A VIP on all control planes works too.",
+        "batuta ctl cluster set <cluster> --control-plane-endpoint server --boot-without-server on",
+      ),
+    ],
   },
   EndpointLacksControlPlanes: {
     severity: "actionRequired",
     message: (addresses: string, count: number, needed: number) =>
       `too few installed control planes are at ${addresses}: ${count} instead of ${needed}`,
     description: "The endpoint leads to control planes that are not installed yet, or were wiped.",
-    nextStep: "Let new control planes finish their installation. `explain` names any other cause.",
+    remedies: [{
+      description:
+        "Let new control planes finish their installation. `explain` names any other cause.",
+      command: "batuta ctl explain cluster <cluster>",
+    }],
   },
   EndpointNotVerified: {
     severity: "actionRequired",
     message: (host: string, why: string) => `the server cannot verify the endpoint ${host}: ${why}`,
     description:
       "The server cannot tell which control planes a DNS name or an external load balancer leads to, or whether disconnected ones still exist.",
-    nextStep: "Check that the endpoint works while the server and any one control plane are off.",
+    remedies: ["Check that the endpoint works while the server and any one control plane are off."],
   },
   RunningConfigUnknown: {
     severity: "actionRequired",
     message: "the server does not know the whole configuration that the machine runs",
     description: "Another tool has made a change that the server cannot read or store.",
-    nextStep: "Add the change to a config patch, or undo it. `explain` names its settings.",
+    remedies: [{
+      description: "Add the change to a config patch, or undo it. `explain` names its settings.",
+      command: "batuta ctl explain <machine>",
+    }],
   },
   BootWaitsForTime: {
     severity: "actionRequired",
     message:
       "without a boot timeout below 70 minutes, etcd and the kubelet start only when a time server answers",
     description: "After a power failure, the machine stays down until it reaches a time server.",
-    nextStep: "Limit the wait; nothing reboots. If a patch sets `bootTimeout`, shorten it there.",
+    remedies: [
+      run(
+        "Limit the wait; nothing reboots. If a patch sets `bootTimeout`, shorten it there.",
+        "batuta ctl cluster set <cluster> --boot-without-server on",
+      ),
+    ],
   },
   DiskNeedsServer: {
     severity: "actionRequired",
     message: (volumes: string) => `only the server's KMS unlocks ${volumes}`,
     description: "Every key slot of an encrypted volume is sealed by the server.",
-    nextStep:
+    remedies: [
       'Patch in a second key slot, such as `keys: [{slot: 1, tpm: {}}]`; see "Boot without the server" in the manual\'s page on disk encryption.',
+    ],
   },
   DiskKeyNotStored: {
     severity: "actionRequired",
@@ -82,8 +109,13 @@ export const IndependenceReason = defineReasons({
       `the second key of ${volumes} is not stored yet, so only the server's KMS unlocks the disk`,
     description:
       "Talos stores a new key when it next opens the volume, and that of STATE one boot later.",
-    nextStep:
-      "Reboot the machines while the server runs. A TPM key also needs a Secure Boot image.",
+    remedies: [
+      run(
+        "Reboot the machines while the server runs. A TPM key also needs a Secure Boot image.",
+        "batuta ctl cluster reboot <cluster>",
+        { loss: "availability", loses: "each machine in turn, after a drain" },
+      ),
+    ],
   },
   ImagesNeedServer: {
     severity: "actionRequired",
@@ -91,7 +123,9 @@ export const IndependenceReason = defineReasons({
       `the server is the only mirror of ${registries}, so a pod whose image is not on its node cannot start`,
     description:
       "A registry mirror has no other endpoint than the server, and no fallback to the registry.",
-    nextStep: "Name a second mirror beside the server's, in `site.registryMirrors` or in a patch.",
+    remedies: [
+      "Name a second mirror beside the server's, in `site.registryMirrors` or in a patch.",
+    ],
   },
   ClockUnconfirmed: {
     severity: "actionRequired",
@@ -99,7 +133,8 @@ export const IndependenceReason = defineReasons({
       `no time server confirms the clock of ${machines}: ${error}`,
     description:
       "The machine runs on its own clock, although Talos reports it as synchronized. A clock that drifts or was reset breaks certificates and etcd.",
-    nextStep:
+    remedies: [
       "Make a time server reachable, or name another in `site.timeServers` or in a patch. The server checks again every five minutes.",
+    ],
   },
 });

@@ -4,6 +4,8 @@
 
 import { defineReasons } from "../../lib/base/reason.ts";
 import { ctl } from "../../lib/base/shell.ts";
+import { Fitted } from "./fitted_remedies.ts";
+import { READMIT } from "./advice.ts";
 
 /** Reasons of join refusals. */
 export const JoinReason = defineReasons({
@@ -11,41 +13,46 @@ export const JoinReason = defineReasons({
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "The machine has no join token, or one that this server never issued.",
-    nextStep: "Boot the machine with boot media or kernel arguments from this server.",
+    remedies: ["Boot the machine with boot media or kernel arguments from this server."],
   },
   JoinHandshakeFailed: {
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "A machine reached the join port, but did not complete the TLS handshake.",
-    nextStep:
+    remedies: [
       "Boot the machine with boot media, kernel arguments or a join configuration from this server, which have its CA. " +
       "Talos needs version 1.8, and keeps only the last partial configuration, so user data needs the CA too.",
+    ],
   },
   JoinTokenNoLongerValid: {
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "The join token is revoked, expired, deleted, used up or for other machines.",
-    nextStep:
+    remedies: [
       "Make the join token valid again (it is revoked, expired or otherwise unusable), or boot the machine with another token. " +
       "The machine retries automatically.",
+    ],
   },
   MachineRevoked: {
     severity: "actionRequired",
     message: (id: string) => `the machine is revoked: if it is safe again, ${readmit(id)}`,
     description: "An operator revoked the machine.",
-    nextStep: "Readmit the revoked machine if you trust it again.",
+    remedies: [READMIT],
   },
   WireGuardKeyRevoked: {
     severity: "actionRequired",
     message: "the WireGuard key of this boot is revoked: reboot the machine to get a new key",
     description: "The machine still uses the WireGuard key that was revoked.",
-    nextStep: "Reboot the machine.",
+    remedies: [{
+      description: "Reboot the machine at its console.",
+      loss: { loss: "availability", loses: "its pods, which stop without a drain" },
+    }],
   },
   MachineBeingRemoved: {
     severity: "progress",
     message: "the machine is being removed: try again later to join the server",
     description: "The machine's previous registration is still being deleted.",
-    nextStep:
+    outlook:
       "The machine retries automatically until its old registration is deleted, and then joins as a new machine.",
   },
   SharedUUIDPending: {
@@ -53,7 +60,7 @@ export const JoinReason = defineReasons({
     message:
       "the first machine with this UUID has not reported its MAC addresses yet: try again later",
     description: "Machines that share a UUID are admitted one at a time.",
-    nextStep: "The machine retries automatically to join the server.",
+    outlook: "The machine retries automatically to join the server.",
   },
   DuplicateUUID: {
     severity: "actionRequired",
@@ -63,7 +70,7 @@ export const JoinReason = defineReasons({
         : "another machine with this UUID is connected") +
       `: if both are yours, give one ${ownUuid(id)}`,
     description: "Another machine with the same UUID is connected.",
-    nextStep: "If both machines are yours, give one of them its own UUID.",
+    remedies: ["If both machines are yours, give one of them its own UUID."],
   },
   MachineReturned: {
     severity: "actionRequired",
@@ -72,8 +79,11 @@ export const JoinReason = defineReasons({
       `if its hardware has changed, confirm that with "${readmitAs(id, uuid)}"`,
     description: "A machine presents the node token of a cluster member under another UUID, as " +
       "after a new mainboard or the restore of a virtual machine. It gets no tunnel and no disk key.",
-    nextStep: "Confirm the new UUID, which keeps the machine's name, patches and data. " +
-      "If you expect no new hardware, revoke the member: its disk may be stolen.",
+    remedies: [Fitted.confirmHardware, {
+      description:
+        "If you expect no new hardware, revoke the member with `ctl machine revoke`: its disk may be stolen.",
+      loss: { loss: "protection", loses: "the member's connection to the server" },
+    }],
   },
   MachineCopied: {
     severity: "actionRequired",
@@ -82,24 +92,24 @@ export const JoinReason = defineReasons({
       `or to keep it instead, switch the first one off and run "${readmitAs(id, uuid)}"`,
     description: "A machine presented the node token of a cluster member while that member " +
       "answered. The second machine gets no tunnel, and the member is not wiped or backed up.",
-    nextStep: "Switch one of the two machines off, because both act as the same Kubernetes node. " +
-      "Batuta continues three minutes after the second machine's last join request.",
+    remedies: [{
+      description:
+        "Switch off the machine that runs the copy of the disk, not the original. Batuta continues three minutes later.",
+      action: "powerOff",
+      loss: { loss: "availability", loses: "the pods that run on the copy" },
+    }],
   },
   HardwareMismatch: {
     severity: "actionRequired",
     message: (id: string) => otherHardware(id, readmit(id)),
     description: "The UUID is registered to a machine with other MAC addresses.",
-    nextStep:
-      "If there are two machines, give this one its own UUID, since both report the same UUID. " +
-      "If its network interfaces were replaced, readmit it.",
+    remedies: ["If there are two machines, give this one its own UUID.", READMIT],
   },
   HardwareChanged: {
     severity: "blocked",
     message: (id: string) => otherHardware(id, afterGracePeriod(id)),
     description: "The UUID is registered to an unused machine with other MAC addresses.",
-    nextStep:
-      "The machine is admitted after `nodeTokens.reclaimAfter`, although its MAC addresses have changed. " +
-      "Readmit it now, or give it its own UUID if there are two machines.",
+    remedies: ["If there are two machines, give this one its own UUID.", READMIT],
   },
   NodeTokenMismatch: {
     severity: "actionRequired",
@@ -110,16 +120,14 @@ export const JoinReason = defineReasons({
         : "the machine belongs to a cluster") +
       `; if it was wiped, ${readmit(id)}`,
     description: "The machine cannot prove its identity with its node token.",
-    nextStep:
-      "If you wiped or reinstalled the machine, readmit it, so that it may join without its old node token.",
+    remedies: [READMIT],
   },
   NodeTokenLost: {
     severity: "blocked",
     message: (id: string, hasToken: boolean) =>
       `${tokenProblem(hasToken)}: ${afterGracePeriod(id)}`,
     description: "An unused machine came back without its node token.",
-    nextStep:
-      "The machine is admitted after `nodeTokens.reclaimAfter`, although it has lost its node token. You can readmit it now.",
+    remedies: [READMIT],
   },
 });
 

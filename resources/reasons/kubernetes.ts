@@ -10,69 +10,76 @@ export const KubernetesReason = defineReasons({
     severity: "actionRequired",
     message: (error: string) => error,
     description: "A manifest group is invalid, or Kubernetes rejected some of its objects.",
-    nextStep: "Fix the manifests. Batuta retries automatically.",
+    remedies: ["Fix the manifests. Batuta retries automatically."],
   },
   CniChangeInTest: {
     severity: "progress",
     message: (finding: string) => `testing the change of the CNI: ${finding}`,
     description:
       "After a change of the CNI's manifests, its DaemonSets must roll out and the probes pass.",
-    nextStep: "Batuta reports a failure if a probe fails or a DaemonSet makes no progress.",
+    outlook: "Batuta reports a failure if a probe fails or a DaemonSet makes no progress.",
   },
   CniChangeFailed: {
     severity: "actionRequired",
     message: (failure: string) =>
       `the change of the CNI has failed, and is not rolled back: ${failure}`,
     description: "The pod network worked before a change of the CNI's manifests, and does not now.",
-    nextStep: "Correct or revert the manifest group. If you meant a probe to fail, skip the probe.",
+    remedies: [
+      "Correct or revert the manifest group. If you meant a probe to fail, skip the probe.",
+    ],
   },
   HelmHookRunning: {
     severity: "progress",
     message: (hook: string) => `the Helm hook ${hook} is running`,
     description: "A manifest group waits for the Job or Pod of a Helm hook to complete.",
-    nextStep: "Batuta continues when the hook completes. If this lasts, check its pod.",
+    outlook: "Batuta continues when the hook completes. If this lasts, check its pod.",
   },
   HelmHookFailed: {
     severity: "actionRequired",
     message: (error: string) => error,
     description: "The Job or Pod of a Helm hook has failed, and its manifest group has stopped.",
-    nextStep: "Read the hook's log. Then change the manifests, or set the group's annotation " +
+    remedies: [
+      "Read the hook's log. Then change the manifests, or set the group's annotation " +
       "batuta.altlinux.org/retry-hooks to a new value.",
+    ],
   },
   ManifestsDryRun: {
     severity: "blocked",
     message: (objects: string, details: string) => `dry run, ${objects} would change: ${details}`,
     description: "The manifest group is in dry-run mode, so its changes are not applied.",
-    nextStep: "Review the manifest changes, then turn off the dry run.",
+    remedies: ["Review the manifest changes, then turn off the dry run."],
   },
   ManifestsReleased: {
     severity: "blocked",
     message: (objects: string) => `not applied, because other tools manage them: ${objects}`,
     description:
       "Another tool, such as Flux, Argo CD or Helm, has taken over objects of a manifest group.",
-    nextStep:
+    remedies: [
       'Remove the objects from the group; they stay in the cluster. To take them back, annotate the group with batuta.altlinux.org/overwrite: "true".',
+    ],
   },
   ManifestsBeingDeleted: {
     severity: "progress",
     message: (objects: string) => `the cluster is still deleting ${objects}`,
     description: "Kubernetes has not finished deleting objects of a manifest group.",
-    nextStep: "Batuta continues when the objects are gone. If this lasts, check their finalizers.",
+    outlook: "Batuta continues when the objects are gone. If this lasts, check their finalizers.",
   },
   NodeMetadataConflict: {
     severity: "actionRequired",
     message: (node: string, keys: string) =>
       `node "${node}" already has another value for these labels or taints: ${keys}`,
     description: "The server does not overwrite a label or taint that somebody else has set.",
-    nextStep: "Remove it from the Node with kubectl, or from the config patch.",
+    remedies: ["Remove it from the Node with kubectl, or from the config patch."],
   },
   BootstrapManifestsOutOfSync: {
     severity: "blocked",
     message: (count: number, objects: string) =>
       `bootstrap manifests differ since the Kubernetes upgrade (${count} out of sync) from the objects in the cluster: ${objects}`,
     description: "Objects such as kube-proxy and CoreDNS are not updated without your approval.",
-    nextStep: "Review the differences in the bootstrap manifests and apply them.",
-    command: "batuta ctl cluster manifests <cluster>",
+    remedies: [{
+      description: "Review the differences in the bootstrap manifests and apply them.",
+      command: "batuta ctl cluster manifests <cluster>",
+    }],
   },
   DisabledAddonsRunning: {
     severity: "blocked",
@@ -80,22 +87,24 @@ export const KubernetesReason = defineReasons({
       `these DaemonSets are disabled in the configuration, but still run in kube-system: ${names}`,
     description:
       "Talos deletes no manifests, and the server does not delete them without your approval.",
-    nextStep:
-      "When their replacement is ready, apply the bootstrap manifests or delete the DaemonSets.",
-    command: "batuta ctl cluster manifests <cluster>",
+    remedies: [{
+      description:
+        "When their replacement is ready, apply the bootstrap manifests or delete the DaemonSets.",
+      command: "batuta ctl cluster manifests <cluster>",
+    }],
   },
   BootstrapManifestsUnknown: {
     severity: "progress",
     message: (error: string) => error,
     description: "The server could not compare the bootstrap manifests with the cluster.",
-    nextStep: "Batuta retries automatically.",
+    outlook: "Batuta retries automatically.",
   },
   OrphanedNodes: {
     severity: "progress",
     message: (nodes: string) =>
       `nodes ${nodes} belong to no machine: each is deleted after 10 minutes without a heartbeat`,
     description: "Kubernetes has Node objects that match no machine of the cluster.",
-    nextStep: "Batuta deletes each orphaned Kubernetes node when its heartbeats stop.",
+    outlook: "Batuta deletes each orphaned Kubernetes node when its heartbeats stop.",
   },
   TooManyExposedServices: {
     severity: "actionRequired",
@@ -103,14 +112,15 @@ export const KubernetesReason = defineReasons({
       `only ${exposed} of ${all} Services are exposed through Batuta's proxy: a cluster may have ${limit}, ` +
       "with 512 KiB of annotations",
     description: "The cluster exceeds the limit on exposed services.",
-    nextStep:
+    remedies: [
       "Expose fewer Services through Batuta's proxy, or make their icon annotations smaller.",
+    ],
   },
   DiscoveryCleanupPending: {
     severity: "progress",
     message: (machine: string, error: string) =>
       `the discovery service still lists the machine ${machine}${error && `: ${error}`}`,
     description: "A removed machine has not been deleted from the discovery service yet.",
-    nextStep: "Batuta retries automatically.",
+    outlook: "Batuta retries automatically.",
   },
 });

@@ -3,6 +3,8 @@
 /** Why a machine is not ready. @module */
 
 import { defineReasons } from "../../lib/base/reason.ts";
+import { Fitted } from "./fitted_remedies.ts";
+import { FIX_COMPONENT, otherwise } from "./advice.ts";
 
 /** Reasons about the connection and the boot stage of a machine. */
 export const MachineReason = defineReasons({
@@ -10,77 +12,88 @@ export const MachineReason = defineReasons({
     severity: "blocked",
     message: "the machine is not connected",
     description: "The machine's WireGuard tunnel to the server is down.",
-    nextStep:
-      "Check the machine's power and network. Batuta continues when the machine reconnects. " +
-      'If another tool has replaced its configuration, repeat "batuta ctl cluster adopt".',
-    command: "batuta ctl machine logs <machine>",
+    remedies: [
+      Fitted.repairMachines,
+      Fitted.continueReplacement,
+      otherwise(
+        "Check the machine's power and network. If another tool has replaced its configuration, repeat `ctl cluster adopt`.",
+      ),
+    ],
   },
   MachinePoweredOff: {
     severity: "blocked",
     message: "the machine is powered off",
     description: "The machine was shut down, or its provider reports that its power is off.",
-    nextStep: "Power on the machine when it is needed.",
+    remedies: [
+      Fitted.repairMachines,
+      Fitted.continueReplacement,
+      otherwise("Power on the machine when it is needed."),
+    ],
   },
   MachineOutOfService: {
     severity: "progress",
     message: (detail: string) => `out of service: ${detail}`,
     description:
       "A user has taken the machine out of service. It uses the disruption budget, and is no fault while it is down.",
-    nextStep: "Return the machine to service when the work on it is done.",
-    command: "batuta ctl machine return-to-service <machine>",
+    remedies: [Fitted.endDrains],
   },
   MachineNotJoined: {
     severity: "blocked",
     message: "the machine has not joined the Batuta server",
     description: "A resource refers to a machine that is not registered with the server.",
-    nextStep: "Boot the machine from this server's boot media, or correct the machine's UUID.",
-    command: "batuta ctl machine list",
+    remedies: [{
+      description: "Boot the machine from this server's boot media, or correct the machine's UUID.",
+      command: "batuta ctl machine list",
+    }],
   },
   MachineRebooting: {
     severity: "progress",
     message: "the machine is rebooting",
     description: "The machine is rebooting and is expected to reconnect.",
-    nextStep: "Batuta continues when the machine is up.",
-    command: "batuta ctl machine logs <machine>",
+    outlook: "Batuta continues when the machine is up.",
+    remedies: [Fitted.lostReboot],
   },
   MachineInTransition: {
     severity: "progress",
     message: (activity: string) => `the machine is ${activity}`,
     description:
       "The machine is booting, installing, upgrading, resetting, shutting down, or joining or leaving a cluster.",
-    nextStep: "Batuta continues when the machine finishes its current Talos stage.",
-    command: "batuta ctl machine logs <machine>",
+    outlook: "Batuta continues when the machine finishes its current Talos stage.",
   },
   MachineNotReady: {
     severity: "progress",
     message: (conditions: string) => conditions || "the machine is not ready",
     description: "A health check of the machine does not pass yet, as while a service starts.",
-    nextStep: "Batuta continues when the machine is ready. If this lasts, read the machine's log.",
-    command: "batuta ctl machine logs <machine>",
+    outlook: "Batuta continues when the machine is ready. If this lasts, read the machine's log.",
   },
   MachineUnhealthy: {
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "A machine has not become ready within 15 minutes, or was ready and has not " +
       "been ready for 2 minutes. `ctl explain` and the web interface report this code.",
-    nextStep:
-      "Fix the component that the message names; its log has the error. If that fails, reboot or replace the machine.",
-    command: "batuta ctl machine logs <machine>",
+    remedies: [
+      Fitted.undoSuspects,
+      Fitted.repairMachines,
+      Fitted.continueReplacement,
+      FIX_COMPONENT,
+    ],
   },
   CNIMissing: {
     severity: "actionRequired",
     message: "no CNI (network plugin) is installed, so the node is not ready",
     description: "Flannel is turned off, the kubelet reports that it has no network plugin, and " +
       "no DaemonSet besides kube-proxy has a pod on the node.",
-    nextStep: "Install a CNI such as Cilium from its manifests with `batuta ctl cluster set " +
+    remedies: [
+      "Install a CNI such as Cilium from its manifests with `batuta ctl cluster set " +
       "CLUSTER --cni FILE`, or delete the config patch that turns Flannel off.",
+    ],
   },
   ChangePending: {
     severity: "progress",
     isSummary: true,
     message: (change: string) => `${change} is pending`,
     description: "A change is queued for the machine and has not started yet.",
-    nextStep:
+    outlook:
       "Batuta starts the change when the machine gets a rollout slot (only a few change at once).",
   },
   MachineNotUpgraded: {
@@ -88,31 +101,34 @@ export const MachineReason = defineReasons({
     isSummary: true,
     message: (error: string) => error,
     description: "The machine's Talos upgrade failed, or the target image cannot be used.",
-    nextStep: "Fix the cause that the error names, then retry or roll back the upgrade.",
-    command: "batuta ctl machine logs <machine>",
+    remedies: [{
+      description: "Fix the cause that the error names, then resume or undo the upgrade.",
+      command: "batuta ctl machine logs <machine>",
+    }],
   },
   MachineCredentialsMismatch: {
     severity: "actionRequired",
     message: (error: string) => error || "the machine and the server do not trust each other",
     description: "The machine runs a configuration that this server did not issue, or the server " +
       "refuses its join request. `ctl explain` and the web interface report this code.",
-    nextStep:
-      "Check why the server refused the machine's join. If it runs a member's disk, reboot it, so that " +
-      "the server recognizes the member; if it runs another cluster, adopt that cluster. " +
-      "Keep its disk as it is: it may hold etcd or data.",
-    command: "batuta ctl get joinrefusals",
+    remedies: [{
+      description:
+        "Check why the server refused the machine's join. If it runs a member's disk, reboot it, so that " +
+        "the server recognizes the member; if it runs another cluster, adopt that cluster. " +
+        "Keep its disk as it is: it may hold etcd or data.",
+      command: "batuta ctl get joinrefusals",
+    }],
   },
   TalosAPIUnreachable: {
     severity: "progress",
     message: (error = "") => `the machine's Talos API is unreachable${error && `: ${error}`}`,
     description: "The tunnel is up, but the Talos API does not answer. This is normal during boot.",
-    nextStep: "Batuta retries automatically. If this lasts, read the machine's log.",
-    command: "batuta ctl machine logs <machine>",
+    outlook: "Batuta retries automatically. If this lasts, read the machine's log.",
   },
   WaitingForMachineData: {
     severity: "progress",
     message: (data: string) => `waiting for the machine to report its ${data}`,
     description: "The server has not yet read some facts from the machine, such as its disks.",
-    nextStep: "Batuta continues when the machine has reported the missing data, such as its disks.",
+    outlook: "Batuta continues when the machine has reported the missing data, such as its disks.",
   },
 });

@@ -10,12 +10,12 @@ export const NotificationReason = defineReasons({
     severity: "blocked",
     message: (problem: string) => problem,
     description: "The target's secret is missing, or does not fit its type. Messages are queued.",
-    nextStep: "Set the secret with `ctl secret set`, or correct the NotificationTarget.",
+    remedies: ["Set the secret with `ctl secret set`, or correct the NotificationTarget."],
   },
   NotificationDeliveryFailed: {
     severity: "blocked",
     message: (error: string) => error,
     description: "The last attempt to send to the target failed. Messages are queued and retried.",
-    nextStep: "Correct the receiver or the target, and run `ctl notification test NAME`.",
+    remedies: ["Correct the receiver or the target, and run `ctl notification test NAME`."],
   },
 });

@@ -12,33 +12,32 @@ export const ProviderReason = defineReasons({
     message: (provider: string, error: string) =>
       `provider "${provider}" is not connected${lastError(error)}`,
     description: "The infrastructure provider sends no heartbeat.",
-    nextStep: "Check that the provider is running and that its key has not expired.",
+    remedies: ["Check that the provider is running and that its key has not expired."],
   },
   ProviderNeverConnected: {
     severity: "blocked",
     message: (provider: string) => `provider "${provider}" has never connected`,
     description: "The infrastructure provider is registered but has not called the server.",
-    nextStep: "Create a key with `batuta ctl provider key` and start the provider with it.",
+    remedies: ["Create a key with `batuta ctl provider key` and start the provider with it."],
   },
   ProviderError: {
     severity: "blocked",
     message: (provider: string, error: string) => `provider "${provider}" reports: ${error}`,
     description: "The infrastructure provider reports an error.",
-    nextStep: "Read the provider's log. The provider retries by itself.",
+    remedies: ["Read the provider's log. The provider retries by itself."],
   },
   ProviderNotFound: {
     severity: "actionRequired",
     message: (provider: string) => `provider "${provider}" is removed or not configured`,
     description: "A machine class names an infrastructure provider that the server does not have.",
-    nextStep: "Register the provider, or name another provider in the machine class.",
+    remedies: ["Register the provider, or name another provider in the machine class."],
   },
   ProviderBeingRemoved: {
     severity: "progress",
     message: (machines: number) =>
       `the provider is no longer configured and is removed with its last machine (${machines} left; remove them to finish)`,
     description: "A provider that was deleted from the configuration still has machines.",
-    nextStep:
-      "Remove the provider's machines to finish the removal of the infrastructure provider.",
+    outlook: "Remove the provider's machines to finish the removal of the infrastructure provider.",
   },
   WaitingForDeprovisioning: {
     severity: "progress",
@@ -46,7 +45,7 @@ export const ProviderReason = defineReasons({
       `provider "${provider}" has not destroyed the machine yet; if it never will: ` +
       ctl("provider", "delete", provider, "--request", request, "--force"),
     description: "The infrastructure provider is destroying the machine.",
-    nextStep:
+    outlook:
       "If the provider no longer runs, force the removal. The machine may then be left behind, still running in the provider's infrastructure.",
   },
   Provisioning: {
@@ -54,7 +53,7 @@ export const ProviderReason = defineReasons({
     message: (provider: string, hasStarted: boolean) =>
       `provider "${provider}" ${hasStarted ? "is" : "has not started"} provisioning the machine`,
     description: "The infrastructure provider is creating the machine.",
-    nextStep: "Batuta continues when the provider has provisioned the machine.",
+    outlook: "Batuta continues when the provider has provisioned the machine.",
   },
   ProvisionedMachineNotJoined: {
     severity: "progress",
@@ -62,7 +61,7 @@ export const ProviderReason = defineReasons({
       "the machine is provisioned and has not joined yet (it has not contacted the Batuta server)",
     description:
       "The provider has created the machine, but the machine has not contacted the server.",
-    nextStep: "If this lasts, check that the machine is running and can reach the server.",
+    outlook: "If this lasts, check that the machine is running and can reach the server.",
   },
   WaitingForProvisionedMachines: {
     severity: "progress",
@@ -70,7 +69,7 @@ export const ProviderReason = defineReasons({
     message: (joined: number, wanted: number, provider: string, error: string) =>
       `${joined} of ${wanted} machines of provider "${provider}" have joined${lastError(error)}`,
     description: "Some of the machines that were requested from a provider have not joined.",
-    nextStep:
+    outlook:
       "Batuta continues when the machines join. `batuta ctl provider status` shows each request.",
   },
   WaitingToDeprovision: {
@@ -78,41 +77,45 @@ export const ProviderReason = defineReasons({
     isSummary: true,
     message: (machines: string) => `${machines} must leave the cluster before being deprovisioned`,
     description: "A provider destroys a machine only after the machine has left its cluster.",
-    nextStep: "Batuta continues when the machine has left its cluster.",
+    outlook: "Batuta continues when the machine has left its cluster.",
   },
   ProviderDoesNotOwnMachine: {
     severity: "actionRequired",
     message: (machine: string, provider: string) =>
       `machine ${machine} did not join with the token of provider "${provider}" and stays in its cluster, because the provider may remove only its own machines`,
     description: "A provider may remove only machines that joined with its own join token.",
-    nextStep:
-      "If the machine should leave its cluster, remove it with `batuta ctl delete machinesetnode`.",
+    remedies: [{
+      description:
+        "If the machine should leave its cluster, remove it with `batuta ctl delete machinesetnode`.",
+      loss: { loss: "disk", loses: "its local volumes" },
+    }],
   },
   MachineNotAccepted: {
     severity: "blocked",
     message: (isRejected: boolean) => `the machine is ${isRejected ? "rejected" : "not accepted"}`,
     description: "A bare-metal machine can be used only after an operator has accepted it.",
-    nextStep:
-      "Accept the machine with `batuta ctl provider accept --wipe`. This erases all its disks.",
+    remedies: [{
+      description: "Accept the machine with `batuta ctl provider accept --wipe`.",
+      loss: { loss: "disk", loses: "the content of all its disks" },
+    }],
   },
   ProviderMachineCordoned: {
     severity: "blocked",
     message: "the machine is cordoned at its bare-metal provider, so no cluster may take it",
     description: "An operator cordoned the bare-metal machine, so no cluster may take it.",
-    nextStep: "Uncordon the machine.",
-    command: "batuta ctl provider uncordon <machine>",
+    remedies: ["Uncordon the machine with `batuta ctl provider uncordon`."],
   },
   WaitingForProviderWipe: {
     severity: "progress",
     message: "the provider has not wiped the machine yet",
     description: "A bare-metal machine is wiped before a cluster may take it.",
-    nextStep: "If this lasts, check that the provider can reach the machine's BMC.",
+    outlook: "If this lasts, check that the provider can reach the machine's BMC.",
   },
   WaitingForProviderPowerOn: {
     severity: "progress",
     message: "the provider has not started the machine with the cluster's Talos version yet",
     description: "The bare-metal provider is powering on the machine for its cluster.",
-    nextStep: "Batuta continues when the machine has booted.",
+    outlook: "Batuta continues when the machine has booted.",
   },
 });
 

@@ -15,8 +15,9 @@ import { ctl } from "../../lib/base/shell.ts";
  */
 export const LOSSES = ["none", "change", "availability", "protection", "disk", "data"] as const;
 
-/** A step that no command of `ctl` can take. */
+/** A step that no command of `ctl` can take. `manual` is any that only its description names. */
 export type ManualStep =
+  | "manual"
   | "powerOn"
   | "powerCycle"
   | "powerOff"
@@ -78,6 +79,11 @@ export function manualRemedy(
 ): Remedy {
   const ids = machines.map(({ id }) => id);
   return { action, description, args: [], command: "", machines: ids, ...loss };
+}
+
+/** Whether a program can tell what a remedy does. */
+export function isSpecific({ action }: { readonly action: string }): boolean {
+  return action !== "manual";
 }
 
 /** Drops repeated remedies, and sorts by loss. Remedies with equal losses keep their order. */

@@ -10,20 +10,19 @@ export const ResourceReason = defineReasons({
     severity: "actionRequired",
     message: (resource: string) => `${resource} does not exist`,
     description: "The resource, or the resource that it is derived from, does not exist.",
-    nextStep: "Check the name, or create the resource.",
+    remedies: ["Check the name, or create the resource."],
   },
   ResourcePending: {
     severity: "progress",
     isSummary: true,
     message: (resource: string, verb: "created" | "deleted") => `${resource} is not ${verb} yet`,
     description: "A controller has not yet created or released the resource.",
-    nextStep: "Batuta continues automatically.",
   },
   ForeignFinalizer: {
     severity: "actionRequired",
     message: (finalizer: string) =>
       `the deletion waits for finalizer "${finalizer}", which belongs to another program`,
     description: "The resource has a finalizer that no controller of this server added.",
-    nextStep: "Start the program that added the finalizer, or remove the finalizer.",
+    remedies: ["Start the program that added the finalizer, or remove the finalizer."],
   },
 });

@@ -3,16 +3,24 @@
 /** Why a change could strand a machine or destroy data. @module */
 
 import { defineReasons } from "../../lib/base/reason.ts";
+import type { Advice } from "./advice.ts";
+import { Fitted } from "./fitted_remedies.ts";
 
-/** Declares a risk. Its message says what would be lost. */
-function risk(description: string, nextStep: string) {
+/** Declares a risk. Its message says what would be lost. Without an approval, it gets the usual one. */
+function risk(description: string, fix: Advice, ...others: Advice[]) {
+  const hasApproval = others.some((each) =>
+    typeof each !== "string" && each.advisor === "approveRisks"
+  );
   return {
     severity: "actionRequired",
     message: (loss: string) => loss,
     description,
-    nextStep,
-    command: "batuta ctl risk list",
+    remedies: [fix, ...others, ...hasApproval ? [] : [Fitted.approveRisks]],
   } as const;
+}
+
+function approve(description: string): Advice {
+  return { ...Fitted.approveRisks, description };
 }
 
 /** Reasons for which the risk check holds a change back. */
@@ -23,7 +31,9 @@ export const RiskReason = defineReasons({
   ),
   InstallDiskHasData: risk(
     "The installation would overwrite a disk that holds data, or may hold data.",
-    "Select another install disk, or approve the risk if nobody needs the data.",
+    "Select another install disk.",
+    Fitted.emptyDisk,
+    approve("Approve the risk, if nobody needs the data."),
   ),
   BootableDiskRemains: risk(
     "Another disk than the install disk has a boot loader, and Talos does not change the boot order. This risk only warns.",
@@ -31,23 +41,33 @@ export const RiskReason = defineReasons({
   ),
   FirewallBlocksCluster: risk(
     "The ingress firewall would block a port that the machines of the cluster need between them.",
-    "Add a NetworkRuleConfig that allows the port, or approve the risk.",
+    "Add a NetworkRuleConfig that allows the port.",
+    Fitted.undoWaitingConfig,
   ),
   FirewallBlocksWorkload: risk(
     "The ingress firewall would admit fewer sources to a port that a workload or a Service declares.",
-    "Allow all clients of the port in a NetworkRuleConfig. If you restrict it on purpose, approve the risk, and the health gate leaves that port out.",
+    "Allow all clients of the port in a NetworkRuleConfig.",
+    Fitted.undoWaitingConfig,
+    approve(
+      "Approve the risk, if you restrict the port on purpose. The health gate then leaves it out.",
+    ),
   ),
   FirewallBlocksServer: risk(
     "The ingress firewall would block the server on a machine that uses WireGuard over gRPC.",
     "Allow the ports from the server's tunnel address with a NetworkRuleConfig.",
+    Fitted.undoWaitingConfig,
   ),
   ImmutableSettingChanged: risk(
     "The change replaces a setting on which a running cluster depends, such as its service subnet.",
-    "Restore the previous value, or approve the risk if you migrate the cluster yourself.",
+    "Restore the previous value.",
+    Fitted.undoWaitingConfig,
+    approve("Approve the risk, if you migrate the cluster yourself."),
   ),
   NodeIdentityChanged: risk(
     "A running machine would get another node name or node IP. Local volumes stay bound to the old Node.",
-    "Undo the change, or move the node's data and approve the risk.",
+    "Keep the node's name and IP address in the config patch.",
+    Fitted.undoWaitingConfig,
+    approve("Move the node's data, and approve the risk."),
   ),
   HostnameNotUnique: risk(
     "A machine would get a host name that another member of the cluster has or gets.",
@@ -55,19 +75,25 @@ export const RiskReason = defineReasons({
   ),
   AddressNotUnique: risk(
     "A machine would get an IP address, a MAC address or a BGP router ID that another member has or gets. Or a static address or VIP is that of another machine, a gateway or another VIP, or is reserved in its subnet.",
-    "Use a free address, limit the patch to one machine, or use an address pool. Acknowledge the risk if the networks are separate.",
+    "Use a free address, limit the patch to one machine, or use an address pool.",
+    approve("Approve the risk, if the networks are separate."),
   ),
   AddressStillListed: risk(
     "A new control plane would have an address that workers of another cluster still call for their Kubernetes API.",
-    "End what holds those workers back, or use another address. Acknowledge the risk if they are off or in another network.",
+    "End what holds those workers back, or use another address.",
+    approve("Approve the risk, if they are off or in another network."),
   ),
   VolumeRemoved: risk(
     "A volume would leave the configuration of a running machine, so pods lose access to its data.",
-    "Restore the document and its name, or move the data and approve the risk.",
+    "Restore the document and its name.",
+    Fitted.undoWaitingConfig,
+    approve("Move the data, and approve the risk."),
   ),
   ExtensionConfigRemoved: risk(
     "An extension service would lose its configuration. One that needs it blocks the next boot.",
-    "Restore the document, or remove the extension and approve the risk.",
+    "Restore the document.",
+    Fitted.undoWaitingConfig,
+    approve("Remove the extension, and approve the risk."),
   ),
   NoMatchingAddress: risk(
     "The subnets of the configuration leave the kubelet or etcd without an address.",
@@ -75,27 +101,33 @@ export const RiskReason = defineReasons({
   ),
   ConfigDrift: risk(
     "Another tool, such as talosctl, has changed the machine's configuration. The server makes no change that would undo that.",
-    "To keep the change, add it to a config patch. To undo it, approve the risk.",
+    "To keep the change, add it to a config patch.",
+    approve("Undo the outside change, by applying the server's configuration again."),
   ),
   EndpointRemoved: risk(
     "The cluster's endpoint is the address of a control plane that is being removed or replaced.",
-    "Change the endpoint first. If another machine takes over the address, approve the risk.",
+    "Change the endpoint first.",
+    approve("Approve the risk, if another machine takes over the address."),
   ),
   DeletionProtected: risk(
     "A client without a plan, such as Terraform or omnictl, deletes machines of a cluster with deletion protection: a whole machine set, half of the control planes, or ten machines at once.",
-    "Stop the client, and cancel the removal of each machine. If the machines are to leave, approve the risk.",
+    "Stop the client, and cancel the removal of each machine.",
+    approve("Approve the risk, if the machines are to leave."),
   ),
   EndpointUnreachable: risk(
     "Nothing shows that the new control plane endpoint leads to the cluster's API.",
-    "Correct the URL. If only the nodes can reach it, approve the risk.",
+    "Correct the URL.",
+    Fitted.undoWaitingConfig,
+    approve("Approve the risk, if only the nodes can reach the URL."),
   ),
   SettingRemoved: risk(
     "A file lacks a setting that the cluster has, such as a storage health check, so writing it removes the setting.",
-    "Add the annotation to the file. To remove the setting, approve the risk.",
+    "Add the annotation to the file.",
+    approve("Approve the risk, to remove the setting."),
   ),
   AccessInherited: risk(
     "A new cluster would get the access rules, tokens or secrets that a deleted cluster has left under its name.",
-    "Choose another name, remove what the risk lists, or approve the risk.",
+    "Choose another name, or remove what the risk lists.",
   ),
   SettingIgnored: risk(
     "A label or annotation under batuta.altlinux.org/ is misspelled, or on a resource where it has no effect.",
@@ -107,19 +139,23 @@ export const RiskReason = defineReasons({
   ),
   TaintEvictsPods: risk(
     "A new NoExecute taint removes the pods that do not tolerate it.",
-    "Add tolerations or capacity on other nodes, and approve the risk.",
+    "Add tolerations, or capacity on other nodes.",
+    Fitted.undoWaitingConfig,
   ),
   WorkloadWithoutRoom: risk(
     "With the new taints, labels or reservations of the nodes, the scheduler could not place a workload's next pod.",
-    "Add tolerations or capacity, limit the patch to fewer machines, or approve the risk.",
+    "Add tolerations or capacity, or limit the patch to fewer machines.",
+    Fitted.undoWaitingConfig,
   ),
   TaintNotInEffect: risk(
     "A worker's configuration has a taint that never reached its Node. Setting it changes where pods run.",
-    "Remove the taint from its config patch, or approve the risk to set it.",
+    "Remove the taint from its config patch.",
+    approve("Approve the risk, to set the taint."),
   ),
   ImageLosesExtensions: risk(
     "The new image lacks system extensions that the machine runs, and that no user has removed.",
-    "List all extensions that the machine needs in its settings, or approve the risk.",
+    "List all extensions that the machine needs in its settings.",
+    Fitted.undoWaitingImage,
   ),
   ImageLosesOverlay: risk(
     "The new image lacks the overlay with the firmware and bootloader of a single-board computer.",
@@ -127,11 +163,14 @@ export const RiskReason = defineReasons({
   ),
   OverlayChanged: risk(
     "The new image has another overlay, or other overlay options. A board that does not boot with them has no fallback.",
-    "Try the overlay on one board, and approve the risk.",
+    "Try the overlay on one board first.",
+    Fitted.undoWaitingImage,
   ),
   ImageLosesArguments: risk(
     "The new image lacks a kernel argument or configuration with which the machine reaches the server.",
-    "Add the argument to the machine's KernelArgs, or approve the risk if the machine can do without it.",
+    "Add the argument to the machine's KernelArgs.",
+    Fitted.undoWaitingImage,
+    approve("Approve the risk, if the machine can do without the argument."),
   ),
   ImageArgumentsIgnored: risk(
     "The machine boots with GRUB and a command line from its configuration, so a new image cannot change its join URL.",
@@ -143,7 +182,9 @@ export const RiskReason = defineReasons({
   ),
   CustomInstallerReplaced: risk(
     "An upgrade would replace a custom Talos image with one from the image factory.",
-    "Name your images in the annotation batuta.altlinux.org/installer-image or in imageFactory.installerImage, or give the machine an equivalent schematic and approve the risk.",
+    "Name your images in the annotation batuta.altlinux.org/installer-image or in imageFactory.installerImage.",
+    Fitted.undoWaitingImage,
+    approve("Give the machine an equivalent schematic, and approve the risk."),
   ),
   InstallImagePinned: risk(
     "A config patch sets machine.install.image, so a new machine would run another Talos version than its cluster.",
@@ -151,23 +192,28 @@ export const RiskReason = defineReasons({
   ),
   SecureBootSignerChanged: risk(
     "The new image may be signed with other keys. The firmware would refuse it, or the TPM would not unlock the disks.",
-    "Use images with the present keys, or enroll the new keys and approve the risk.",
+    "Use images with the present keys.",
+    Fitted.undoWaitingImage,
+    approve("Enroll the new keys, and approve the risk."),
   ),
   UnrequestedDowngrade: risk(
     "The cluster's Talos or Kubernetes version is below the running one, for example because of an outdated template or an upgrade by another tool.",
-    "Set the cluster to the running version, or approve the risk to downgrade.",
+    "Set the cluster to the running version.",
+    approve("Approve the risk, to downgrade."),
   ),
   ManifestDataLoss: risk(
     "A manifest group would delete a Namespace, a CRD, a volume or its claim, or all its objects.",
-    "Add the objects again or move them to another group, or approve the risk.",
+    "Add the objects again, or move them to another group.",
   ),
   ChangeUntested: risk(
     "No probe pod can test the change, for example because an admission policy refuses the pods.",
-    "Revert the change, or approve the risk. If you remove the cause first, the next machine is tested.",
+    { description: "Undo the change.", loss: { loss: "change", loses: "that change" } },
+    approve("Approve the risk. If you remove the cause first, the next machine is tested."),
   ),
   UnknownConfigDocument: risk(
     "The configuration has a document or a field that is newer than this Batuta, so only the machine can check it.",
-    "Upgrade Batuta, or let an Admin approve the risk.",
+    "Upgrade Batuta.",
+    approve("Let an Admin approve the risk."),
   ),
   UnusableConfigValue: risk(
     "Talos would accept a value, and then ignore it or fail when it uses it.",

@@ -4,6 +4,8 @@
 
 import { defineReasons } from "../../lib/base/reason.ts";
 import { describePause, type PauseDetails } from "./rollout.ts";
+import { Fitted } from "./fitted_remedies.ts";
+import { lifting, otherwise, run } from "./advice.ts";
 
 /** Reasons of staged upgrades. */
 export const StagedUpgradeReason = defineReasons({
@@ -11,30 +13,32 @@ export const StagedUpgradeReason = defineReasons({
     severity: "progress",
     message: (detail: string) => detail,
     description: "The staged upgrade is upgrading the clusters of a wave.",
-    nextStep: "Batuta continues automatically.",
   },
   StagedUpgradeNotPlanned: {
     severity: "blocked",
     message: (problem: string) => problem,
     description:
       "The staged upgrade has no plan yet, for example because its clusters do not exist.",
-    nextStep:
+    remedies: [
       "Correct the StagedUpgradeConfig or its clusters. Batuta starts as soon as it has a plan.",
+    ],
   },
   StagedUpgradeSoaking: {
     severity: "progress",
     message: (wave: number, time: string) => `wave ${wave} starts after the soak time, at ${time}`,
     description: "A wave has finished, and the upgraded clusters are watched for the soak time.",
-    nextStep: "Batuta starts the next wave if the upgraded clusters stay ready.",
+    outlook: "Batuta starts the next wave if the upgraded clusters stay ready.",
   },
   StagedUpgradeWaitsForCluster: {
     severity: "blocked",
     message: (detail: string) => detail,
     description: "A cluster is not ready, is locked or paused, is outside its maintenance " +
       "windows, or is busy with another operation. Its wave cannot finish without it.",
-    nextStep:
-      "Batuta continues when the cluster is available. `ctl rollout skip CLUSTER` leaves it out.",
-    command: "batuta ctl fleet status <upgrade>",
+    remedies: [{
+      description:
+        "Batuta continues when the cluster is available. `ctl rollout skip CLUSTER` leaves it out.",
+      command: "batuta ctl fleet status <upgrade>",
+    }],
   },
   StagedUpgradeNeedsApproval: {
     severity: "actionRequired",
@@ -42,28 +46,36 @@ export const StagedUpgradeReason = defineReasons({
       `wave ${wave} needs an approval${cause && `, because ${cause}`}`,
     description: "The earlier waves have passed their soak time. The staged upgrade asks for an " +
       "approval, or no probe pod could test the change on the canary.",
-    nextStep:
-      "Check the changed clusters, and run `ctl rollout approve fleet/NAME` or `ctl rollout skip fleet/NAME`.",
-    command: "batuta ctl fleet status <upgrade>",
+    remedies: [
+      run(
+        "Check the changed clusters, and approve the next wave.",
+        "batuta ctl rollout approve fleet/<upgrade>",
+        lifting("the stop before that wave"),
+      ),
+    ],
   },
   ClusterNeedsDecision: {
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "A staged change has a risk in this cluster that nobody has accepted, could not " +
       "be tested there, or is held by its git source.",
-    nextStep:
-      "Run the command in the message, or leave the cluster out with `ctl rollout skip CLUSTER`.",
-    command: "batuta ctl fleet status <upgrade>",
+    remedies: [{
+      description:
+        "Run the command in the message, or leave the cluster out with `ctl rollout skip CLUSTER`.",
+      command: "batuta ctl fleet status <upgrade>",
+    }],
   },
   StagedChangeFailed: {
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "A machine has failed its health gate or was rolled back after a staged change, " +
       "the change was refused, or someone else has edited it.",
-    nextStep:
-      "Run `ctl rollout undo fleet/NAME`, or revert the commit. If the cause was elsewhere, run " +
-      "`ctl rollout resume CLUSTER/config`, and then `ctl rollout resume fleet/NAME`.",
-    command: "batuta ctl explain cluster <cluster>",
+    remedies: [{
+      description:
+        "Run `ctl rollout undo fleet/NAME`, or revert the commit. If the cause was elsewhere, run `ctl rollout resume CLUSTER/config`, and then `ctl rollout resume fleet/NAME`.",
+      command: "batuta ctl explain cluster <cluster>",
+      loss: { loss: "change", loses: "that change, if you undo it" },
+    }],
   },
   StagedChangeStopped: {
     severity: "blocked",
@@ -72,60 +84,73 @@ export const StagedUpgradeReason = defineReasons({
       (pause ? `is ${describePause(...pause)}` : "has failed in another cluster"),
     description: "The machine's cluster was in the middle of a staged upgrade when that was " +
       "paused, or failed elsewhere. No further machine gets its change.",
-    nextStep: "Revert the staged upgrade, or resume it. Aborting it also ends the hold.",
-    command: "batuta ctl fleet status <upgrade>",
+    remedies: [Fitted.resumeStagedUpgrade, otherwise("Resume, undo or skip the staged upgrade.")],
   },
   StagedUpgradePaused: {
     severity: "blocked",
     message: (...details: PauseDetails) => describePause(...details),
     description: "The staged upgrade starts no further step, and changes no further machine.",
-    nextStep:
-      "Remove `spec.paused` if it is set, or run `ctl rollout resume fleet/NAME` or `ctl rollout skip fleet/NAME`.",
-    command: "batuta ctl fleet status <upgrade>",
+    remedies: [Fitted.resumeStagedUpgrade, {
+      description: "If its StagedUpgradeConfig sets `spec.paused`, remove that.",
+      loss: lifting("its pause"),
+    }],
   },
   StagedUpgradeAborted: {
     severity: "blocked",
     message: (account: string) => `aborted by ${account}`,
     description: "A user has ended the staged upgrade. Nothing was rolled back.",
-    nextStep: "Start another staged upgrade for the remaining clusters.",
+    remedies: ["Start another staged upgrade for the remaining clusters."],
   },
   StagedUpgradeStopped: {
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "The canary has failed, or more clusters than the failure budget allows.",
-    nextStep: "Fix or skip the failed clusters and run `ctl rollout resume fleet/NAME`, or run " +
-      "`ctl rollout skip fleet/NAME`. `ctl rollout undo fleet/NAME` undoes a patch or a site revision.",
-    command: "batuta ctl fleet status <upgrade>",
+    remedies: [
+      Fitted.resumeStagedUpgrade,
+      run("Undo the staged upgrade.", "batuta ctl rollout undo fleet/<upgrade>", {
+        loss: "change",
+        loses: "that change, in every cluster that has it",
+      }),
+    ],
   },
   ClusterUpgradeFailed: {
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "A step of a staged upgrade has failed on the cluster, or someone else has " +
       "changed its versions.",
-    nextStep: "Fix the cause. `ctl rollout resume CLUSTER/talos` repeats a failed upgrade of the " +
-      "cluster, and `ctl rollout undo CLUSTER` rolls it back.",
-    command: "batuta ctl explain cluster <cluster>",
+    remedies: [{
+      description:
+        "Fix the cause. `ctl rollout resume CLUSTER/talos` repeats a failed upgrade of the " +
+        "cluster, and `ctl rollout undo CLUSTER` rolls it back.",
+      command: "batuta ctl explain cluster <cluster>",
+    }],
   },
   ClusterUnhealthyAfterUpgrade: {
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "The cluster is not ready after an upgrade, or a KubernetesHealthCheck fails.",
-    nextStep: "Find out whether the new version is the cause before you resume the staged upgrade.",
-    command: "batuta ctl explain cluster <cluster>",
+    remedies: [{
+      description:
+        "Find out whether the new version is the cause before you resume the staged upgrade.",
+      command: "batuta ctl explain cluster <cluster>",
+    }],
   },
   NoUpgradePath: {
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "No sequence of offered versions leads from the cluster's versions to the target.",
-    nextStep: "Offer the missing versions in `talosVersions`, or choose other target versions.",
-    command: "batuta ctl get talosversions",
+    remedies: [{
+      description:
+        "Offer the missing versions in `talosVersions`, or choose other target versions.",
+      command: "batuta ctl get talosversions",
+    }],
   },
   ClusterManagedElsewhere: {
     severity: "blocked",
     message: (manager: string) => `outdated, but managed by ${manager}: change its versions there`,
     description: "A git source or another tool manages the cluster, and would undo a change of " +
       "its versions.",
-    nextStep: "Change the versions in the repository or the tool.",
+    remedies: ["Change the versions in the repository or the tool."],
   },
   EarlierUpgradeUnfinished: {
     severity: "blocked",
@@ -133,21 +158,25 @@ export const StagedUpgradeReason = defineReasons({
       `it has the target versions, but an earlier upgrade has not finished: ${detail}`,
     description: "The cluster's versions need no change, but not all its machines run them. The " +
       "staged upgrade leaves the cluster out.",
-    nextStep: "If that upgrade has failed, find the cause before you upgrade other clusters.",
-    command: "batuta ctl explain cluster <cluster>",
+    remedies: [{
+      description: "If that upgrade has failed, find the cause before you upgrade other clusters.",
+      command: "batuta ctl explain cluster <cluster>",
+    }],
   },
   ManifestsLeftToApply: {
     severity: "blocked",
     message: (objects: string) => `bootstrap manifests still differ: ${objects}`,
     description: "The cluster runs its new versions. A staged upgrade applies only the manifests " +
       "of kube-proxy by default, and never deletes an object.",
-    nextStep: "Review the differences, and apply them with `ctl cluster manifests --apply`.",
-    command: "batuta ctl cluster manifests <cluster>",
+    remedies: [{
+      description: "Review the differences, and apply them with `ctl cluster manifests --apply`.",
+      command: "batuta ctl cluster manifests <cluster>",
+    }],
   },
   ClusterSkipped: {
     severity: "progress",
     message: (cause: string) => cause,
     description: "The cluster needs no upgrade, was deleted, or was left out by a user.",
-    nextStep: "Batuta continues without the cluster.",
+    outlook: "Batuta continues without the cluster.",
   },
 });

@@ -11,28 +11,31 @@ export const StorageReason = defineReasons({
     message: (error: string) => `the server cannot write its state: ${error}`,
     description: "Changes and new machines are refused, and running operations wait. " +
       "The tunnel, the proxies, the KMS, the load balancers and reads keep working.",
-    nextStep: "Fix the cause that the error names. The server continues by itself.",
+    remedies: ["Fix the cause that the error names. The server continues by itself."],
   },
   AuditLogNotWritable: {
     severity: "actionRequired",
     message: (error: string) => `the server cannot write its audit log: ${error}`,
     description: "Requests are still served. Their events wait in memory, up to 8 MiB.",
-    nextStep: "Free up space on the disk of audit.path. The server continues by itself.",
+    remedies: ["Free up space on the disk of audit.path. The server continues by itself."],
   },
   DiskSpaceLow: {
     severity: "actionRequired",
     message: (directory: string) => `the server's disk with ${directory} is almost full`,
     description: "A disk of the server has less than 10% and less than 4 GiB free. " +
       "Below 5% and 1 GiB, the server deletes its image cache and machine logs.",
-    nextStep:
+    remedies: [
       "Free up space, or enlarge the disk. Audit events and backups are never deleted for space.",
+    ],
   },
   ServerOverloaded: {
     severity: "actionRequired",
     message: () => "the server is overloaded, so its statuses may be stale",
     description: "The server gets too little CPU time for its work. It keeps its machines, " +
       "and admits new ones slowly. Its own delay counts toward no timeout, so failures are found later.",
-    nextStep: "Give the server more CPU time or memory, or move clusters to another server. " +
+    remedies: [
+      "Give the server more CPU time or memory, or move clusters to another server. " +
       "Do not restart it: reconnecting adds work.",
+    ],
   },
 });

@@ -3,6 +3,8 @@
 /** Why a Talos upgrade has not finished. @module */
 
 import { defineReasons } from "../../lib/base/reason.ts";
+import { Fitted } from "./fitted_remedies.ts";
+import { FIX_HEALTH_CHECK, MAY_FAIL_AGAIN, otherwise, run } from "./advice.ts";
 
 /** Reasons of Talos upgrades. */
 export const UpgradeReason = defineReasons({
@@ -10,52 +12,59 @@ export const UpgradeReason = defineReasons({
     severity: "progress",
     message: (step: string) => step,
     description: "The machine is being upgraded to another Talos version or schematic.",
-    nextStep: "Batuta continues automatically.",
   },
   WaitingForUpgradeOrder: {
     severity: "progress",
     message: (detail: string) => detail,
     description: "Control planes are upgraded first, one at a time, and then workers by the " +
       "upgrade strategy of their machine set.",
-    nextStep: "Batuta continues when the machines ahead of this one are upgraded.",
+    outlook: "Batuta continues when the machines ahead of this one are upgraded.",
   },
   UpgradeWaitsForOtherOperation: {
     severity: "blocked",
     message: (detail: string) => detail,
     description: "A Talos upgrade does not start during a CA rotation, a Kubernetes upgrade of a " +
       "control plane, an etcd restore, or before etcd is bootstrapped.",
-    nextStep: "Batuta continues the upgrade when the other operation has finished.",
-    command: "batuta ctl cluster status <cluster>",
+    outlook: "Batuta continues the upgrade when the other operation has finished.",
   },
   UpgradeWaitsForMachine: {
     severity: "blocked",
     message: (detail: string) => detail,
     description: "A machine that must be upgraded is unreachable.",
-    nextStep:
-      "Bring the unreachable machine back online for its upgrade, or remove it from the cluster.",
-    command: "batuta ctl cluster status <cluster>",
+    remedies: [
+      Fitted.endDrains,
+      Fitted.undoSuspects,
+      Fitted.repairMachines,
+      otherwise("Bring the unreachable machine back, or remove it from the cluster."),
+    ],
   },
   UpgradeCheckFailed: {
     severity: "blocked",
     message: (detail: string) => detail,
     description: "A health check of the cluster fails, so no further machine is upgraded.",
-    nextStep: "Batuta repeats the check. If it keeps failing, fix what it reports, or remove it.",
-    command: "batuta ctl cluster show <cluster>",
+    remedies: [FIX_HEALTH_CHECK, Fitted.cancelRemovals],
   },
   UpgradeNotPossible: {
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "The upgrade would fail or would harm the machine or the cluster. Nothing was " +
       "changed.",
-    nextStep: "Remove the cause that the message names, or set the previous Talos version " +
-      "again.",
+    remedies: [
+      Fitted.addThirdControlPlane,
+      Fitted.undoTalos,
+      otherwise("Remove the cause that the message names."),
+    ],
   },
   InstallerPullFailed: {
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "The machine cannot pull the installer image. Batuta retries every 30 seconds.",
-    nextStep: "Check that the image exists and that the machine can reach its registry.",
-    command: "batuta ctl machine logs <machine>",
+    remedies: [{
+      description:
+        "Make the installer image available: check that it exists, and that the machine can reach its registry.",
+      command: "batuta ctl machine logs <machine>",
+      action: "fixRegistry",
+    }, Fitted.undoTalos],
   },
   EtcdDowngradeFailed: {
     severity: "actionRequired",
@@ -63,26 +72,35 @@ export const UpgradeReason = defineReasons({
     description:
       "The target Talos version ships an older etcd, and etcd has not migrated its data " +
       "within 2 minutes. The machine's system is unchanged.",
-    nextStep:
+    remedies: [
       "Make all etcd members healthy, or set the newer Talos version again to cancel the downgrade.",
-    command: "batuta ctl cluster status <cluster>",
+    ],
   },
   TalosUpgradeStalled: {
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "The machine does not install or reboot, or has not reconnected within 15 " +
       "minutes.",
-    nextStep: "Check the machine's console. Restart it, or remove it from the cluster.",
-    command: "batuta ctl machine logs <machine>",
+    remedies: [
+      Fitted.restart,
+      Fitted.repairMachines,
+      otherwise("Check the machine's console.", "batuta ctl machine logs <machine>"),
+    ],
   },
   TalosUpgradeFailed: {
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "The installer failed, Talos booted its previous version again, or the machine " +
       "did not pass the health gate. Batuta does not retry automatically.",
-    nextStep: "Fix the cause and run `ctl rollout resume CLUSTER/talos`, or roll back with " +
-      "`ctl rollout undo CLUSTER`.",
-    command: "batuta ctl machine logs <machine>",
+    remedies: [
+      Fitted.undoSuspects,
+      run(
+        "Try the upgrade again, if the failure had another cause.",
+        "batuta ctl rollout resume <cluster>/talos",
+        MAY_FAIL_AGAIN,
+      ),
+      Fitted.repairMachines,
+    ],
   },
   SchematicUnavailable: {
     severity: "actionRequired",
@@ -90,15 +108,16 @@ export const UpgradeReason = defineReasons({
     description:
       "The image factory or the offline bundles cannot provide an image with the requested extensions, kernel " +
       "arguments or version.",
-    nextStep:
-      "Correct the extensions, kernel arguments or version, make the image factory reachable, or import a bundle. Batuta retries every " +
-      "30 seconds.",
+    remedies: [
+      "Correct the extensions, kernel arguments or version, make the image factory reachable, or import a bundle. Batuta retries every 30 seconds.",
+      Fitted.undoTalos,
+    ],
   },
   KernelArgsPending: {
     severity: "progress",
     message: (detail: string) => detail,
     description: "The machine does not run with the requested kernel arguments yet.",
-    nextStep:
+    outlook:
       "Batuta applies the kernel arguments with an upgrade when the machine is connected and in a " +
       "cluster.",
   },
@@ -107,8 +126,6 @@ export const UpgradeReason = defineReasons({
     message: (detail: string) => detail,
     description: "Talos is being installed on the machine's disk, or upgraded before the machine " +
       "gets its first configuration.",
-    nextStep: "Batuta continues automatically.",
-    command: "batuta ctl machine logs <machine>",
   },
   InstallationNeedsReboot: {
     severity: "actionRequired",
@@ -116,9 +133,11 @@ export const UpgradeReason = defineReasons({
       `the installation failed, and is tried again when the machine has booted from its boot media: ${error}`,
     description: "The installer stopped after it had partitioned the disk. Batuta has wiped the " +
       "incomplete system, but Talos refuses a second installation in the same boot.",
-    nextStep: "Check the install disk, make sure that the boot media are still attached, and " +
-      "reboot the machine.",
-    command: "batuta ctl machine reboot <machine>",
+    remedies: [{
+      description:
+        "Check the install disk, make sure that the boot media are still attached, and reboot the machine with `ctl machine reboot`.",
+      command: "batuta ctl machine logs <machine>",
+    }],
   },
   InstallationIncomplete: {
     severity: "actionRequired",
@@ -126,16 +145,20 @@ export const UpgradeReason = defineReasons({
       `the installation failed, and may have left a disk that cannot boot: ${error}`,
     description: "Up to Talos 1.13 a machine installs itself, and only onto a disk without a " +
       "system. Batuta retries if the machine returns with an empty disk.",
-    nextStep:
-      "Check the install disk. If the machine returns with the incomplete system, which has no data yet, reset " +
-      "Talos from the menu of its boot media.",
-    command: "batuta ctl machine logs <machine>",
+    remedies: [{
+      description:
+        "Check the install disk. If the machine returns with the incomplete system, which has no data yet, reset " +
+        "Talos from the menu of its boot media.",
+      command: "batuta ctl machine logs <machine>",
+    }],
   },
   InstallationFailed: {
     severity: "actionRequired",
     message: (error: string) => `the installation failed and is tried again: ${error}`,
     description: "Talos could not be installed. Batuta retries with a backoff of up to 30 minutes.",
-    nextStep: "Check the install disk, and that the machine can pull the installer image.",
-    command: "batuta ctl machine logs <machine>",
+    remedies: [{
+      description: "Check the install disk, and that the machine can pull the installer image.",
+      command: "batuta ctl machine logs <machine>",
+    }],
   },
 });

@@ -45,6 +45,7 @@ import { usageFeed, type UsageSource } from "./usage_feed.ts";
 import { createFilteredView } from "./filtered_view.ts";
 import { readOpenProblems } from "./explain/open_problems.ts";
 import { problemsFeed } from "./explain/problems_feed.ts";
+import { machineFinder } from "./fleet/row.ts";
 
 export interface ViewOptions
   extends SessionOptions, ResourceSource, LogSource, UsageSource, ProgressSource {
@@ -126,6 +127,7 @@ async function diagnoseFor(options: ViewOptions, caller: Caller) {
     ...doctor,
     state: visible,
     problems: (await readOpenProblems(options)).filter(({ source }) => visible.has(source)),
+    findMachine: machineFinder(state, visible, clock.nowMs()),
     readsAll: (type) => authorizer.readableScope(caller, type) === "all",
     nowMs: clock.nowMs(),
   });

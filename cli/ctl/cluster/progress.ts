@@ -79,7 +79,7 @@ export async function followProgress(
     if (goal.state === "ready") view.milestones.forEach((text) => say(text));
     for (const { refs, code, reason, needsPerson, nextStep } of view.longWaits) {
       for (const { id } of refs) {
-        say(`${id} is waiting: ${reason.replaceAll("<machine>", id)}`, id + code);
+        say(`${id} is waiting: ${reason}`, id + code);
       }
       if (needsPerson && nextStep) say(`next step: ${nextStep}`);
     }

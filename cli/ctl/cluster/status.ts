@@ -142,12 +142,12 @@ async function describe(
 }
 
 function adviceOf(problem: Obstacle): string[] {
-  const { reason, nextStep, symptoms } = problem;
+  const { reason, nextStep, symptoms, remedies } = problem;
   return [problem, ...symptoms].some(({ severity }) => severity === "actionRequired")
     ? [
       "",
       `Action required: ${oneLine(reason)}`,
-      ...fieldLines("Next step", nextStep),
+      ...fieldLines("Next step", remedies.length > 0 ? "" : nextStep),
       ...remedyLines(problem),
     ]
     : [];

@@ -9,6 +9,7 @@ import { INDEPENDENCE_LABEL } from "../../../resources/risk/independence.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { print } from "../output/print.ts";
 import type { OutputOptions } from "../output/formats.ts";
+import { dataOfRemedy, fieldLines, remedyLines } from "../../../resources/reasons/problem_text.ts";
 
 const MAX_NAMED_CLUSTERS = 10;
 
@@ -25,8 +26,18 @@ export async function runDoctor(
 }
 
 function dataOf({ findings, skipped, bootsWithoutServer }: Diagnosis) {
-  const rows = findings.map(({ code, isSerious, cluster, message, nextStep, commands }) => (
-    { code, severity: isSerious ? "serious" : "warning", cluster, message, nextStep, commands }
+  const rows = findings.map((
+    { code, isSerious, cluster, message, nextStep, commands, remedies },
+  ) => (
+    {
+      code,
+      severity: isSerious ? "serious" : "warning",
+      cluster,
+      message,
+      nextStep,
+      commands,
+      remedies: remedies.map(dataOfRemedy),
+    }
   ));
   return { findings: rows, skipped, bootsWithoutServer };
 }
@@ -43,12 +54,11 @@ function renderVerdicts(verdicts: Diagnosis["bootsWithoutServer"]): string[] {
 function renderText({ findings, skipped, bootsWithoutServer }: Diagnosis): string {
   const serious = findings.filter(({ isSerious }) => isSerious).length;
   return [
-    ...findings.flatMap(({ code, isSerious, cluster, message, nextStep, commands }) => [
+    ...findings.flatMap(({ code, isSerious, cluster, message, nextStep, remedies }) => [
       `${isSerious ? "SERIOUS" : "warning"}  ${cluster ? `cluster ${cluster}` : "server"}: ${
         oneLine(message)
       } (${code})`,
-      `         ${oneLine(nextStep)}`,
-      ...commands.map((command) => `         $ ${oneLine(command)}`),
+      ...remedies.length > 0 ? remedyLines({ remedies }) : fieldLines("Next step", nextStep),
       "",
     ]),
     ...skipped.length > 0 ? [`Not checked with your role: ${skipped.join("; ")}`] : [],

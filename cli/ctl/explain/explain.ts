@@ -17,6 +17,7 @@ import { print, timeOrNull } from "../output/print.ts";
 import type { OutputOptions } from "../output/formats.ts";
 import { warnOfHolds } from "../rollout/holds.ts";
 import { findTarget } from "./target.ts";
+import { dataOfRemedy } from "../../../resources/reasons/problem_text.ts";
 
 interface ExplainOptions extends ConnectOptions {
   readonly namespace?: string | undefined;
@@ -57,11 +58,7 @@ function problemOf(obstacle: Obstacle) {
     symptoms: obstacle.symptoms.map(({ code, reason, count, machineNames }) => (
       { code, reason, count, machineNames }
     )),
-    remedies: obstacle.remedies.map((
-      { action, description, args, command, machines, loss, loses },
-    ) => (
-      { action, description, args, command, machines, loss, loses }
-    )),
+    remedies: obstacle.remedies.map(dataOfRemedy),
   };
 }
 

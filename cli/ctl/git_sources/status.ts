@@ -13,9 +13,9 @@ import {
   GitSourceStatusSpecSchema,
 } from "../../../proto/gen/batuta/git_source_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { timeOf } from "../output/rows.ts";
 import { describePause } from "../../../resources/reasons/rollout.ts";
+import { adviceOf } from "../../../resources/reasons/declared_remedies.ts";
 
 const NO_SETTINGS = create(GitSourceSettingsSchema);
 const MAX_IGNORED = 5;
@@ -81,7 +81,7 @@ export function formatStatus(info: GitSourceInfo, withoutProblem = "Synced"): st
     .concat(status.ignored.length > MAX_IGNORED ? 'and more; see "-o yaml", or use --exclude' : []);
   const approve = (id: string): string => ctl("rollout", "approve", `source/${name}/${id}`);
   const nextStep = status.confirmation === ""
-    ? findReason(status.code)?.nextStep
+    ? adviceOf(status.code)
     : approve(status.confirmation);
   return [
     ...Object.entries(fields).filter(([, value]) => value !== "")
@@ -97,7 +97,7 @@ export function formatStatus(info: GitSourceInfo, withoutProblem = "Synced"): st
     ...section("Destructive effects", status.destructive),
     ...section(`Drift that was corrected at ${timeOf(status.driftMs)}`, status.drift),
     ...section("Ignored files", ignored),
-    ...section("Next step", nextStep === undefined ? [] : [nextStep]),
+    ...section("Next step", nextStep === "" ? [] : [nextStep]),
     "",
   ].join("\n");
 }

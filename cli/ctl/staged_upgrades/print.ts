@@ -22,6 +22,7 @@ import {
   templateWarningOf,
 } from "../../../resources/staged_upgrades/summary.ts";
 import { createTable } from "../output/table.ts";
+import { adviceOf } from "../../../resources/reasons/declared_remedies.ts";
 
 function waveOf({ waves }: StagedUpgradeSpec, { wave }: StagedCluster): string {
   return wave < 0 ? "-" : `${wave + 1} (${waves[wave]?.name})`;
@@ -108,7 +109,7 @@ export function formatStatus(name: string, spec: StagedUpgradeSpec): string {
     Phase: phaseWordOf(spec),
     Progress: describeCounts(spec),
     Status: spec.code && `${spec.code}: ${spec.message}`,
-    "Next step": reason?.severity === "progress" ? "" : reason?.nextStep,
+    "Next step": reason?.severity === "progress" ? "" : adviceOf(spec.code),
   });
   return `${head}\n${table.render(rows)}`;
 }

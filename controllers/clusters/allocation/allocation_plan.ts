@@ -9,7 +9,7 @@
  * @module
  */
 
-import { messageOf, type Reason, withContext } from "../../../lib/base/reason.ts";
+import { about, messageOf, type Reason, withContext } from "../../../lib/base/reason.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import { instantMs, type Metadata, type Resource } from "../../../lib/cosi/resource.ts";
@@ -203,7 +203,9 @@ function reasonOf(
   const [replacement] = replacementsOf(members);
   if (replacement === undefined) return shortage;
   const [step, blocker] = [replacementReason(replacement), lock ?? hold?.blocker ?? shortage];
-  if (replacement.old.isLocked) return { ...RolloutReason.MachineLocked(), message: step };
+  if (replacement.old.isLocked) {
+    return about({ ...RolloutReason.MachineLocked(), message: step }, [replacement.old.id]);
+  }
   if (replacement.old.riskHold !== undefined) return replacement.old.riskHold;
   return blocker === undefined
     ? OperationReason.MachineSetScaling(step)

@@ -11,7 +11,7 @@ import type { Archive, ClusterBackupKey, FindArchive } from "../../../adapters/b
 import type { Clock } from "../../../lib/base/clock.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { derived, every, many, one, quiet } from "../../../lib/cosi/inputs.ts";
-import type { Resource } from "../../../lib/cosi/resource.ts";
+import { type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
 import { EtcdBackupEncryption } from "../../../resources/backup/etcd_backups.ts";
 import {
   EtcdBackupS3Config,
@@ -43,6 +43,12 @@ export const TRANSFER_MS = 6 * 3_600_000;
 export const BUCKET = derived(
   { all: every(EtcdBackupS3Config) },
   ({ all }) => all.find(({ metadata }) => metadata.id === S3_CONFIG_ID)?.spec,
+);
+
+/** When the bucket's settings were last written; 0 without a bucket. */
+export const BUCKET_WRITTEN_MS = derived(
+  { all: every(EtcdBackupS3Config) },
+  ({ all }) => Math.max(0, ...all.map(({ metadata }) => writtenMs(metadata))),
 );
 
 /** The backup settings of the cluster with the primary's ID; absent until a backup is requested. */

@@ -36,6 +36,7 @@ import {
   dueMs,
   FIRST_RETRY_MS,
   followsDefault,
+  isCorrected,
   isFromFuture,
   PRESERVED,
   preservedUntilMs,
@@ -45,6 +46,7 @@ import {
 import {
   BACKUP_TARGET,
   type BackupPorts,
+  BUCKET_WRITTEN_MS,
   FIRST_BACKUP,
   openBackupTarget,
   saveMember,
@@ -69,6 +71,7 @@ const RECONNECT_MS = 5 * 60_000;
 
 const INPUTS = {
   backupTarget: BACKUP_TARGET,
+  bucketWrittenMs: BUCKET_WRITTEN_MS,
   current: one(EtcdBackupStatus),
   manual: one(EtcdManualBackup),
   bootstrap: one(ClusterBootstrapStatus),
@@ -121,8 +124,10 @@ export function etcdBackupStatusController(ports: Ports): Controller {
 
 function planEtcdBackupStatus(
   cluster: Resource<typeof Cluster>,
-  { backupTarget, current, manual, bootstrap, recovery, serverInterval, place, nowMs }: BackupFacts,
+  facts: BackupFacts,
 ): Plan<typeof EtcdBackupStatus, "list" | "backUp"> {
+  const { backupTarget, current, manual, bootstrap, recovery, serverInterval, place, nowMs } =
+    facts;
   const off = whyScheduleIsOff(cluster.spec);
   const warning = off === undefined ? undefined : BackupReason.EtcdBackupScheduleDisabled(off);
   if (backupTarget === undefined) {
@@ -176,7 +181,8 @@ function planEtcdBackupStatus(
     ? retryMs(spec, intervalMs)
     : 0;
   const retryAfterMs = Math.max(dueMs(cluster.metadata.id, spec, intervalMs), earliestMs) - nowMs;
-  if (retryAfterMs <= 0) return begin(true);
+  const mayWork = spec.status === Status.Error && isCorrected(spec, facts.bucketWrittenMs, nowMs);
+  if (retryAfterMs <= 0 || mayWork) return begin(true);
   if (isPostponed) return { ...write, spec, retryAfterMs, waiting };
   return {
     ...write,

@@ -20,6 +20,8 @@ import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import type { EtcdObservation } from "../../../talos/etcd_disk.ts";
 import { NO_BACKUPS } from "./testing.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import { EtcdBackupS3Config, S3_CONFIG_ID } from "../../../resources/backup/backup_store.ts";
 
 const EMPTY: Partial<Archive> = { place: "here", list: () => Promise.resolve([]) };
 
@@ -70,6 +72,22 @@ Deno.test("a requested backup fails at once while etcd starts", async () => {
   await bootstrap(harness);
   await harness.create(EtcdManualBackup, "c", {});
   await untilFailed(harness);
+});
+
+Deno.test("a failed backup is repeated at once when the bucket's settings are written", async () => {
+  await using harness = startHarness(controllerAfter(0));
+  await bootstrap(harness);
+  await harness.create(EtcdManualBackup, "c", {});
+  await untilFailed(harness);
+  await harness.settled();
+  const attemptMs = instantMs((await harness.find(EtcdBackupStatus, "c"))?.spec.lastBackupAttempt);
+  while (systemClock.nowMs() <= attemptMs) await harness.settled();
+  await harness.create(EtcdBackupS3Config, S3_CONFIG_ID, { bucket: "b" });
+  await harness.eventually(
+    EtcdBackupStatus,
+    "c",
+    ({ spec }) => ok(instantMs(spec.lastBackupAttempt) > attemptMs),
+  );
 });
 
 Deno.test("a backup prefers followers, and takes a corrupt member only if there is no other", () => {

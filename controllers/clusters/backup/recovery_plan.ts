@@ -12,7 +12,7 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Reason } from "../../../lib/base/reason.ts";
+import { about, type Reason } from "../../../lib/base/reason.ts";
 import type { Write } from "../../../lib/cosi/plan.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import {
@@ -151,8 +151,11 @@ function planSaving(run: Run, seen: readonly SurveyedMachine[], nowMs: number): 
     ) {
       return pause(
         run,
-        BackupReason.EtcdRestoreWaitingForMachines(
-          `${run.source}, whose data is to be saved, does not answer`,
+        about(
+          BackupReason.EtcdRestoreWaitingForMachines(
+            `${run.source}, whose data is to be saved, does not answer`,
+          ),
+          [run.source],
         ),
       );
     }
@@ -177,10 +180,13 @@ function chooseFirst(run: Run, fresh: readonly SurveyedMachine[]): Step {
   if (late.length > 0 || first === undefined) {
     return pause(
       run,
-      BackupReason.EtcdRestoreWaitingForMachines(
-        `waiting for all control planes to reconnect without etcd data: ${
-          idsOf(late) || "none is left"
-        }`,
+      about(
+        BackupReason.EtcdRestoreWaitingForMachines(
+          `waiting for all control planes to reconnect without etcd data: ${
+            idsOf(late) || "none is left"
+          }`,
+        ),
+        late.map(({ id }) => id),
       ),
     );
   }
@@ -267,7 +273,10 @@ function planJoining(
   return {
     kind: "write",
     spec: run,
-    waiting: BackupReason.EtcdRestoredWithoutMachines(idsOf(stale)),
+    waiting: about(
+      BackupReason.EtcdRestoredWithoutMachines(idsOf(stale)),
+      stale.map(({ id }) => id),
+    ),
     retryAfterMs: stale.some(({ target }) => target) ? REQUEUE_MS : SLOW_REQUEUE_MS,
     ...wiping,
   };

@@ -68,6 +68,11 @@ export function retryMs(history: History, intervalMs: number): number {
   return instantMs(history.lastBackupAttempt) + Math.min(intervalMs, pauseMs);
 }
 
+/** Whether the bucket's settings have changed since the last attempt, which may end its error. */
+export function isCorrected(history: History, bucketWrittenMs: number, nowMs: number): boolean {
+  return bucketWrittenMs > instantMs(history.lastBackupAttempt) && bucketWrittenMs <= nowMs;
+}
+
 /** Whether a time comes from a clock that was ahead. It must not postpone the next backup. */
 export function isFromFuture(history: History, nowMs: number): boolean {
   return [history.lastBackupTime, history.lastBackupAttempt]

@@ -28,10 +28,11 @@ import {
 import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
 import { KMSRootKey } from "../../../resources/encryption/kms.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
-import { BUCKET } from "./backup_target.ts";
+import { BUCKET, BUCKET_WRITTEN_MS } from "./backup_target.ts";
 import type { Retention } from "./retention.ts";
 import {
   dueMs,
+  isCorrected,
   isFromFuture,
   PRESERVED,
   preservedUntilMs,
@@ -59,6 +60,7 @@ interface Ports {
 
 const INPUTS = {
   bucket: BUCKET,
+  bucketWrittenMs: BUCKET_WRITTEN_MS,
   current: first(every(ServerBackupStatus)),
   asked: first(every(ServerBackupRequest)),
   preserved: PRESERVED,
@@ -122,7 +124,10 @@ export function serverBackupStatusController(ports: Ports): Controller {
 
 /** The action `list` reads the last backup from the location. */
 export function planServerBackup(
-  { current, asked, keysWrittenMs, nowMs, location, intervalMs }: Omit<Facts, "preserved">,
+  { current, asked, bucketWrittenMs, keysWrittenMs, nowMs, location, intervalMs }: Omit<
+    Facts,
+    "preserved"
+  >,
 ): Plan<typeof ServerBackupStatus, "list" | "backUp"> {
   if (current?.spec.isRunning) {
     const spec = { ...current.spec, isRunning: false, error: "" };
@@ -156,7 +161,9 @@ export function planServerBackup(
   const nextMs = spec.error === ""
     ? Math.min(dueMs(SERVER_BACKUP_ID, spec, intervalMs), forKeysMs)
     : retryMs(spec, intervalMs);
-  if (nextMs <= nowMs) return begin;
+  if (nextMs <= nowMs || spec.error !== "" && isCorrected(spec, bucketWrittenMs, nowMs)) {
+    return begin;
+  }
   const failure = spec.error === "" ? {} : { waiting: BackupReason.ServerBackupFailed(spec.error) };
   return { kind: "write", spec, retryAfterMs: nextMs - nowMs, ...failure };
 }

@@ -29,6 +29,7 @@ function plan(
     bucket: undefined,
     current: fakeResource(ServerBackupStatus, "server", { location: "here", ...spec }),
     asked: undefined,
+    bucketWrittenMs: 0,
     keysWrittenMs: 0,
     nowMs: NOW_MS,
     location: "here",
@@ -50,6 +51,15 @@ Deno.test("planServerBackup() starts a backup on schedule, after new keys and af
     ["a new key soon after a backup", { lastBackupTime: ago(2) }, newKey, false],
     ["a key of this moment", { lastBackupTime: ago(6) }, { keysWrittenMs: NOW_MS }, false],
     ["just failed", { ...failed, lastBackupAttempt: ago(1) }, newKey, false],
+    [
+      "a corrected bucket",
+      { ...failed, lastBackupAttempt: ago(1) },
+      { bucketWrittenMs: NOW_MS },
+      true,
+    ],
+    ["a bucket of a wrong clock", { ...failed, lastBackupAttempt: ago(1) }, {
+      bucketWrittenMs: NOW_MS + 1,
+    }, false],
     ["failed earlier", { ...failed, lastBackupAttempt: ago(5) }, {}, true],
   ] as const;
   for (const [name, spec, more, isStarted] of cases) {

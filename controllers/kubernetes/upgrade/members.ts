@@ -156,7 +156,7 @@ function memberOf(
     changedMs: applied === undefined ? 0 : writtenMs(applied.metadata),
     ...slots?.spec.wait === SlotWait.STOPPED && { isSetStopped: true },
     queueReason: slots?.spec.reason
-      ? storedReason(slots.spec.reasonCode, slots.spec.reason)
+      ? storedReason(slots.spec.reasonCode, slots.spec.reason, slots.spec.reasonSubjects)
       : undefined,
   };
 }

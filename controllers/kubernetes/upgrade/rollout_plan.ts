@@ -68,13 +68,19 @@ const CHECK_AGAIN_MS = 30_000;
 export function advanceRollout(
   before: Rollout,
   facts: RolloutFacts,
-): { readonly rollout: Rollout; readonly needsChecks: boolean; readonly hold: Reason | undefined } {
+): {
+  readonly rollout: Rollout;
+  readonly needsChecks: boolean;
+  readonly hold: Reason | undefined;
+  readonly awaited: readonly string[];
+} {
   const rollout = clone(RolloutSchema, before);
-  const { needsChecks = false, hold, ...progress } = advance(rollout, facts);
+  const { needsChecks = false, hold, awaited = [], ...progress } = advance(rollout, facts);
   return {
     rollout: { ...rollout, activity: "", reason: "", error: "", ...progress },
     needsChecks,
     hold,
+    awaited,
   };
 }
 
@@ -101,7 +107,11 @@ function advance(rollout: Rollout, facts: RolloutFacts): Progress {
   const hold = facts.holdOf(move.member.id);
   // A skipped machine that waits to catch up must not block other operations.
   if (hold !== undefined && !isUnderWay) {
-    return { reason: `${move.member.id} is behind: ${hold.message}`, hold };
+    return {
+      reason: `${move.member.id} is behind: ${hold.message}`,
+      hold,
+      awaited: [move.member.id],
+    };
   }
   const preparing = rollout.isReverting ? undefined : prepare(rollout, moves, facts);
   if (preparing !== undefined) return preparing;
@@ -118,7 +128,7 @@ function advance(rollout: Rollout, facts: RolloutFacts): Progress {
   const activity = describeStep(step, member);
   if (hold !== undefined) return { activity, reason: describeHold(hold, move, moves, facts), hold };
   const blocker = whyNotNow(rollout, move, members);
-  if (blocker !== undefined) return { activity, reason: blocker };
+  if (blocker !== undefined) return { activity, ...blocker };
   moveDefaults(rollout, moves, members);
   startStep(rollout, step);
   return { activity, reason: APPLYING };
@@ -187,17 +197,25 @@ function keepExternalVersions(rollout: Rollout, members: readonly Member[]): voi
   }
 }
 
-function whyNotNow(rollout: Rollout, move: Move, members: readonly Member[]): string | undefined {
-  if (!move.member.isControlPlane) return describeUnavailable(move.member);
-  for (const member of members.filter(({ isControlPlane }) => isControlPlane)) {
-    if (member.absence !== undefined) return describeUnavailable(member);
-    if (!member.hasConfig) return `${member.id} must first apply another configuration change`;
-    // A rollback must not wait for components that the new version broke.
-    if (rollout.isReverting) continue;
-    const others = COMPONENTS.filter((each) => member !== move.member || each !== move.component);
-    const failure = whyUnhealthy(member, others);
-    if (failure !== undefined) return `${member.id} is not healthy: ${failure}`;
+function whyNotNow(rollout: Rollout, move: Move, members: readonly Member[]): Progress | undefined {
+  for (
+    const member of move.member.isControlPlane
+      ? members.filter(({ isControlPlane }) => isControlPlane)
+      : [move.member]
+  ) {
+    const reason = describeUnavailable(member) ?? whyNotReady(rollout, move, member);
+    if (reason !== undefined) return { reason, awaited: [member.id] };
   }
+}
+
+function whyNotReady(rollout: Rollout, move: Move, member: Member): string | undefined {
+  if (!member.isControlPlane) return undefined;
+  if (!member.hasConfig) return `${member.id} must first apply another configuration change`;
+  // A rollback must not wait for components that the new version broke.
+  if (rollout.isReverting) return undefined;
+  const others = COMPONENTS.filter((each) => member !== move.member || each !== move.component);
+  const failure = whyUnhealthy(member, others);
+  return failure === undefined ? undefined : `${member.id} is not healthy: ${failure}`;
 }
 
 /** Pre-flight checks and image pulls come before the first step; `undefined` when both are done. */
@@ -266,9 +284,10 @@ function finish(rollout: Rollout, members: readonly Member[]): Progress {
     const version = told === target && !member.hasConfig
       ? member.running.kubelet?.version ?? told
       : told;
-    return version === target
-      ? []
-      : `${member.id} (${version}, ${whyLeftOut(member) ?? "catching up"})`;
+    return version === target ? [] : {
+      id: member.id,
+      text: `${member.id} (${version}, ${whyLeftOut(member) ?? "catching up"})`,
+    };
   });
   moveDefaults(rollout, [], members);
   if (behind.length === 0) rollout.components = {};
@@ -276,6 +295,9 @@ function finish(rollout: Rollout, members: readonly Member[]): Progress {
   rollout.isReverting = false;
   delete rollout.preparation;
   return behind.length === 0 ? {} : {
-    reason: `skipped machines, which are upgraded when they are available: ${listedNames(behind)}`,
+    reason: `skipped machines, which are upgraded when they are available: ${
+      listedNames(behind.map(({ text }) => text))
+    }`,
+    awaited: behind.map(({ id }) => id),
   };
 }

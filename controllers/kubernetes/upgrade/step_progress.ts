@@ -8,7 +8,7 @@
  */
 
 import { countedMs, type Moment } from "../../../lib/base/listening.ts";
-import type { Reason } from "../../../lib/base/reason.ts";
+import { type Reason, subjectsOf } from "../../../lib/base/reason.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import type {
   KubernetesRolloutSpec as Rollout,
@@ -31,6 +31,8 @@ export type Progress = Partial<Pick<Rollout, "activity" | "reason" | "error">> &
   readonly needsChecks?: true;
   /** The hold that `reason` reports. */
   readonly hold?: Reason;
+  /** The machines that `reason` or `error` is about. */
+  readonly awaited?: readonly string[];
 };
 
 /** Why one machine has not completed its step. */
@@ -38,6 +40,8 @@ interface MachineWait {
   readonly member: Member;
   readonly kind: "failed" | "blocked" | "progress";
   readonly text: string;
+  /** The machines that keep it waiting, if it is not at fault itself. */
+  readonly others?: readonly string[];
 }
 
 /**
@@ -86,10 +90,15 @@ export function followStep(rollout: Rollout, step: Step, facts: StepFacts): Prog
     waits.find(({ kind }) => kind === "blocked") ?? waits[0];
   if (worst === undefined) return undefined;
   const activity = describeStep(step, worst.member);
-  if (worst.kind === "failed") return { activity, error: worst.text };
+  const blamed = worst.others?.length ? worst.others : [worst.member.id];
+  if (worst.kind === "failed") return { activity, error: worst.text, awaited: blamed };
   if (hold !== undefined) return { activity, reason: hold.message, hold };
   const isSummed = worst.kind === "progress" && isParallel(step);
-  return { activity, reason: isSummed ? summarize(waits, awaited.length) : worst.text };
+  return {
+    activity,
+    reason: isSummed ? summarize(waits, awaited.length) : worst.text,
+    awaited: isSummed ? [] : blamed,
+  };
 }
 
 function isParallel({ furtherMachines }: Step): boolean {
@@ -136,12 +145,13 @@ function followQueued(
   if (blocker !== undefined) return { member, kind: "blocked", text: blocker };
   if (queueReason === undefined) return { member, kind: "progress", text: APPLYING };
   const { severity, message } = queueReason;
+  const others = subjectsOf(queueReason, "machine");
   // A set reports its stop until the rollback has reached the failed machine.
   const isRollback = rollout.isReverting || step.isUndo;
   if (member.isSetStopped && !isRollback) {
-    return { member, kind: "failed", text: `${message}; ${adviseFix(rollout)}` };
+    return { member, kind: "failed", text: `${message}; ${adviseFix(rollout)}`, others };
   }
-  return { member, kind: severity === "progress" ? "progress" : "blocked", text: message };
+  return { member, kind: severity === "progress" ? "progress" : "blocked", text: message, others };
 }
 
 function followApplied(

@@ -13,7 +13,7 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { listenedMs } from "../../../lib/base/listening.ts";
-import type { Reason } from "../../../lib/base/reason.ts";
+import { about, type Reason } from "../../../lib/base/reason.ts";
 import type { Write } from "../../../lib/cosi/plan.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { printDuration } from "../../../lib/lang/duration.ts";
@@ -234,7 +234,7 @@ export function planRepair(
     if ("to" in next) return move(cases, open, next, member, facts);
     waits.push({ ...open, waiting: next.waiting });
     const { reasonOf = OperationReason.RepairInProgress } = next;
-    reasons.push(reasonOf(`repair of ${open.machine}: ${next.waiting}`));
+    reasons.push(about(reasonOf(`repair of ${open.machine}: ${next.waiting}`), [open.machine]));
     retryAfterMs = Math.min(retryAfterMs, next.forMs ?? Infinity);
   }
   const [spared] = fresh.flatMap((member) => {

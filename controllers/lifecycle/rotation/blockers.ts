@@ -11,7 +11,7 @@
 
 import type { Clock } from "../../../lib/base/clock.ts";
 import { formatError } from "../../../lib/base/errors.ts";
-import type { Reason } from "../../../lib/base/reason.ts";
+import { about, type Reason } from "../../../lib/base/reason.ts";
 import { Secret } from "../../../lib/base/redact.ts";
 import {
   type FactsOf,
@@ -146,16 +146,18 @@ function whyBehind(
   { step, authority }: Rotation,
 ): Reason | undefined {
   const blocked = (text: string) =>
-    OperationReason.CARotationBlocked(`machine ${metadata.id} ${text}`);
+    about(OperationReason.CARotationBlocked(`machine ${metadata.id} ${text}`), [metadata.id]);
   const pending = (text: string) =>
-    OperationReason.CARotationInProgress(`machine ${metadata.id} ${text}`);
+    about(OperationReason.CARotationInProgress(`machine ${metadata.id} ${text}`), [metadata.id]);
   const queued = {
     ...RolloutReason.WaitingForRolloutSlot(),
     message: `machine ${metadata.id} waits for a rollout slot`,
   };
   if (machine?.spec.connected !== true) {
     const absence = status && describeAbsentMember([status]);
-    if (absence !== undefined) return OperationReason.CARotationBlocked(absence);
+    if (absence !== undefined) {
+      return about(OperationReason.CARotationBlocked(absence), [metadata.id]);
+    }
     return blocked("is disconnected: bring it back, or remove it from the cluster and release it");
   }
   // A leaving machine gets no new configuration, and its reset needs credentials that it trusts.

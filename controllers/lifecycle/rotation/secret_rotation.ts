@@ -10,7 +10,7 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { messageOf, type Reason } from "../../../lib/base/reason.ts";
+import { about, messageOf, type Reason, subjectsOf } from "../../../lib/base/reason.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { type FactsOf, narrowed, one } from "../../../lib/cosi/inputs.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
@@ -87,7 +87,7 @@ interface RotationFacts extends FactsOf<typeof INPUTS> {
   /** Read only when a step is complete, and another follows. */
   readonly failed: readonly FailedMachine[];
   /** Read only while a rotation waits to begin. */
-  readonly absence: string | undefined;
+  readonly absence: Reason | undefined;
   readonly nowMs: number;
 }
 
@@ -128,7 +128,7 @@ export function secretRotationController(
       const failed = hasNextStep && blockers.length === 0
         ? await listFailedMachines(cluster.metadata.id, reader)
         : [];
-      return { blockers, failed, absence: describeAbsentMember(members), nowMs: clock.nowMs() };
+      return { blockers, failed, absence: findAbsence(members), nowMs: clock.nowMs() };
     },
     plan: planSecretRotation,
     act: async ({ metadata: { id } }, action, { signal }) => {
@@ -138,6 +138,15 @@ export function secretRotationController(
       return { extraCerts: { [action]: storedPair(made) } };
     },
   });
+}
+
+function findAbsence(
+  members: readonly Resource<typeof ClusterMachineStatus>[],
+): Reason | undefined {
+  return members.flatMap((member) => {
+    const absence = describeAbsentMember([member]);
+    return absence ? about(OperationReason.CARotationBlocked(absence), [member.metadata.id]) : [];
+  })[0];
 }
 
 function planSecretRotation(cluster: Resource<typeof Cluster>, facts: RotationFacts): RotationPlan {
@@ -150,7 +159,9 @@ function planSecretRotation(cluster: Resource<typeof Cluster>, facts: RotationFa
     : undefined;
   const awaitsPods = podWait !== undefined;
   // The pod restarts come before the failures, because they may end them.
-  const failures = facts.failed.map(({ message }) => OperationReason.CARotationBlocked(message));
+  const failures = facts.failed.map(({ id, message }) =>
+    about(OperationReason.CARotationBlocked(message), [id])
+  );
   const blockers = awaitsPods ? [podWait] : [...facts.blockers, ...failures];
   const at = (
     { name: rotationStep, phase }: Step,
@@ -171,7 +182,12 @@ function planSecretRotation(cluster: Resource<typeof Cluster>, facts: RotationFa
       nowMs: facts.nowMs,
       operation: "rotation",
     })?.blocker ??
-      { ...first, message };
+      about(
+        { ...first, message },
+        blockers.filter(({ code }) => code === first.code).flatMap((each) =>
+          subjectsOf(each, "machine")
+        ),
+      );
     const isStill = waiting.message === current.spec.blockers &&
       facts.nowMs - writtenMs(current.metadata) > SLOW_REQUEUE_MS;
     return {
@@ -269,6 +285,6 @@ function whyNotYet(
   if (hasStoppedDrain(facts.drains?.spec)) {
     return queued("waiting for a drain that a replica has stopped");
   }
-  if (facts.absence !== undefined) return OperationReason.CARotationBlocked(facts.absence);
+  if (facts.absence !== undefined) return facts.absence;
   return findHold(facts.holds, "startOperation", { nowMs: facts.nowMs })?.blocker;
 }

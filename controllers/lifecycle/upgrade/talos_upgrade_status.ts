@@ -2,7 +2,7 @@
 
 /** Publishes the progress of a cluster's Talos upgrade, and why it waits or has failed. @module */
 
-import { type Reason, SEVERITIES } from "../../../lib/base/reason.ts";
+import { about, type Reason, SEVERITIES } from "../../../lib/base/reason.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
@@ -80,7 +80,7 @@ function planTalosUpgradeStatus(
   const last = current?.spec.lastUpgradeVersion ?? pending[0]?.spec.installed?.version ?? version;
   const failed = listFailed(machines, version);
   const error = describeMachines(failed);
-  const { admitted, heldBy, heldByCode } = rollout?.spec ?? {};
+  const { admitted, heldBy, heldByCode = "", heldBySubjects } = rollout?.spec ?? {};
   // `heldBy` says why the machines that are next cannot start.
   const starting = new Set(heldBy ? [] : admitted);
   const active = pending.filter((machine) =>
@@ -90,15 +90,16 @@ function planTalosUpgradeStatus(
   const isChecking = heldByCode === UpgradeReason.UpgradeCheckFailed.code;
   const step = describeMachines(isChecking ? [] : active) || heldBy ||
     (isAllAway ? describeMachines(pending) : "selecting the next machine to upgrade");
-  const code = codeOf(failed) || codeOf(active) || heldByCode || isAllAway && codeOf(pending) ||
-    UpgradeReason.TalosUpgradeInProgress.code;
+  const held = heldByCode === "" ? undefined : storedReason(heldByCode, "", heldBySubjects);
+  const cause = mostUrgent(failed) ?? mostUrgent(active) ?? held ??
+    mostUrgent(isAllAway ? pending : []) ?? UpgradeReason.TalosUpgradeInProgress("");
   const done = machines.filter(({ spec }) =>
     spec.standing === UpgradeState.CURRENT && !isPending(spec, version)
   );
   return {
     kind: "write",
     labels,
-    waiting: storedReason(code, error || step),
+    waiting: { ...cause, message: error || step },
     spec: {
       phase: error === "" ? phaseOf(version, last, pending, facts) : Phase.Failed,
       error,
@@ -129,10 +130,13 @@ function named(word: string, standing: UpgradeState, machines: Upgrades): string
 }
 
 /** The most urgent reason code among some machines. */
-function codeOf(machines: Upgrades): string | undefined {
+function mostUrgent(machines: Upgrades): Reason | undefined {
   const rank = ({ severity }: Reason): number => SEVERITIES.indexOf(severity);
-  return machines.flatMap(({ spec }) => upgradeReason(spec) ?? [])
-    .sort((a, b) => rank(b) - rank(a))[0]?.code;
+  return machines.flatMap(({ metadata, spec }) => {
+    const reason = upgradeReason(spec);
+    return reason === undefined ? [] : reason.subjects ? reason : about(reason, [metadata.id]);
+  })
+    .sort((a, b) => rank(b) - rank(a))[0];
 }
 
 /** The status messages of some machines, grouped by message. */

@@ -11,7 +11,7 @@
  * @module
  */
 
-import type { Reason } from "../../../lib/base/reason.ts";
+import { about, type Reason } from "../../../lib/base/reason.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   MachineUpgradeSpec_Standing as UpgradeState,
@@ -91,7 +91,7 @@ export function orderUpgrades(facts: OrderFacts): Order {
     const reason = UpgradeReason.TalosUpgradeFailed(
       `the upgrade has stopped at ${listed(stopped)}`,
     );
-    return { ...held(reason), hasFailed: true };
+    return { ...held(about(reason, stopped.map(({ metadata }) => metadata.id))), hasFailed: true };
   }
   const controlPlanes = pending.filter(hasEtcd);
   const isMoving = controlPlanes.some(({ spec }) =>
@@ -153,10 +153,13 @@ function nextControlPlane(
         ? TalosUpgradeInProgress(
           `control planes are upgraded first: waiting for ${listed(away)} to reboot`,
         )
-        : UpgradeWaitsForMachine(
-          `control planes are upgraded first: bring ${
-            listed(lost)
-          } back online, or remove it from the cluster`,
+        : about(
+          UpgradeWaitsForMachine(
+            `control planes are upgraded first: bring ${
+              listed(lost)
+            } back online, or remove it from the cluster`,
+          ),
+          lost.map(({ metadata }) => metadata.id),
         ),
     );
   }

@@ -134,6 +134,7 @@ function whileIdle(before: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDeci
     error: "",
     obstacle: "",
     reasonCode: "",
+    reasonSubjects: [],
     ill: false,
     isPulling: false,
     isHeldByRisk: false,
@@ -228,8 +229,8 @@ const KEEPS_ADOPTED_IMAGE =
   'the next upgrade or "batuta ctl cluster upgrade CLUSTER --retry"';
 
 function statusOf(reason: Reason | undefined): Changes {
-  const { code = "", message = "" } = reason ?? {};
-  return { status: message, reasonCode: code };
+  const { code = "", message = "", subjects = [] } = reason ?? {};
+  return { status: message, reasonCode: code, reasonSubjects: [...subjects] };
 }
 
 function enterPhase(

@@ -15,12 +15,16 @@ import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 
 /** Why the upgrade has not finished; `undefined` when there is nothing to report. */
 export function upgradeReason(record: MachineUpgradeSpec): Reason | undefined {
-  const { failure, error, step, standing, reasonCode } = record;
+  const { failure, error, step, standing, reasonCode, reasonSubjects } = record;
   const message = describeUpgrade(record);
   if (message === "") return undefined;
   if (failure !== "") return UpgradeReason.TalosUpgradeFailed(message);
   if (error === "") {
-    return storedReason(reasonCode || UpgradeReason.TalosUpgradeInProgress.code, message);
+    return storedReason(
+      reasonCode || UpgradeReason.TalosUpgradeInProgress.code,
+      message,
+      reasonSubjects,
+    );
   }
   switch (step) {
     case Step.NONE:

@@ -141,6 +141,7 @@ function planUpgradeRollout(
       hasFailed: order.hasFailed ?? false,
       heldBy: messageOf(reason),
       heldByCode: reason?.code ?? "",
+      ...reason?.subjects && { heldBySubjects: [...reason.subjects] },
     },
     ...(facts.holds.maintenance ?? facts.holds.globalPause) && { retryAfterMs: REORDER_MS },
   };
@@ -167,7 +168,9 @@ function whyBusy(
 
 /** Why the scheduler blocks a machine that is next. The machine reports the reason of its set. */
 function whyNoSlot({ order: { next }, machines, heldMachines }: RolloutFacts): Reason | undefined {
-  const blocker = next.map(({ spec }) => storedReason(spec.reasonCode, spec.status))
+  const blocker = next.map(({ spec }) =>
+    storedReason(spec.reasonCode, spec.status, spec.reasonSubjects)
+  )
     .find(({ severity }) => severity === "blocked");
   if (blocker === undefined) return undefined;
   const exempt = machines.filter(({ metadata, spec }) =>
@@ -188,6 +191,6 @@ function whyWaiting({ disruptions, machines }: RolloutFacts): Reason | undefined
   const started = machines.filter(({ spec }) => spec.standing === UpgradeState.UPGRADING);
   return disruptions?.spec.waits
     .filter(({ machine }) => started.some(({ metadata }) => metadata.id === machine))
-    .map(({ reason, reasonCode }) => storedReason(reasonCode, reason))
+    .map((wait) => storedReason(wait.reasonCode, wait.reason, wait.reasonSubjects))
     .find(({ severity }) => severity !== "progress");
 }

@@ -98,7 +98,7 @@ export function transition(from: Step, event: UpgradeEvent, nowMs: number): Chan
   const step = STATES[from].on[event];
   if (step === undefined) throw new TypeError(`Upgrade step ${Step[from]} has no event ${event}`);
   const { status } = STATES[step];
-  const cleared = { obstacle: "", error: "", reasonCode: "", drainingPods: [] };
+  const cleared = { obstacle: "", error: "", reasonCode: "", reasonSubjects: [], drainingPods: [] };
   return { step, since: timestampFromMs(nowMs), status, ...cleared };
 }
 

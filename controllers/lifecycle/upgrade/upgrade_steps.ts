@@ -147,7 +147,13 @@ function drain(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision
     disruption.tickets.includes(operationId);
   const error = hasTimedOut ? wait.message : "";
   return {
-    changes: { status: wait.message, reasonCode: wait.code, obstacle: "", error },
+    changes: {
+      status: wait.message,
+      reasonCode: wait.code,
+      reasonSubjects: [...wait.subjects ?? []],
+      obstacle: "",
+      error,
+    },
     retryAfterMs: REQUEUE_MS,
   };
 }

@@ -9,7 +9,7 @@
 
 import type { Clock } from "../../../lib/base/clock.ts";
 import { momentOf } from "../../../lib/base/listening.ts";
-import type { Reason } from "../../../lib/base/reason.ts";
+import { about, type Reason } from "../../../lib/base/reason.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
@@ -113,9 +113,12 @@ function describeLate(late: readonly UnfinishedOperation[], deadlineMs: number):
   const tasks = late.flatMap((operation) => operation.tasks);
   const started = tasks.filter(({ isQueued }) => !isQueued);
   const machines = (started.length > 0 ? started : tasks).flatMap(({ machine }) => machine ?? []);
-  return RolloutReason.ProgressDeadlineExceeded(
-    [...new Set(late.map(({ name }) => name))].join(" and "),
-    printDuration(deadlineMs / 1000).replace(/(?<=[hm])(?:0m)?0s$/, ""),
-    listedNames([...new Set(machines)]),
+  return about(
+    RolloutReason.ProgressDeadlineExceeded(
+      [...new Set(late.map(({ name }) => name))].join(" and "),
+      printDuration(deadlineMs / 1000).replace(/(?<=[hm])(?:0m)?0s$/, ""),
+      listedNames([...new Set(machines)]),
+    ),
+    machines,
   );
 }

@@ -234,7 +234,7 @@ const STEPS: Readonly<Record<Step, (situation: Situation) => Move>> = {
 function findWait(situation: Situation): Move | undefined {
   const wait = findBudgetWait(situation);
   const waiting = findStoppingHold(situation) ??
-    (wait && storedReason(wait.reasonCode, wait.reason));
+    (wait && storedReason(wait.reasonCode, wait.reason, wait.reasonSubjects));
   const mustYield = wait?.mustYield === true || mustGiveWay(situation);
   return waiting && { changes: { mustYield }, waiting };
 }
@@ -362,8 +362,15 @@ function write(
   { changes, call, drain, request, waiting, drainWait = DrainWait.NONE, retryAfterMs = REQUEUE_MS }:
     Move,
 ): Write<typeof MachineDisruption, ProcedureAction> {
-  const { message: reason = "", code: reasonCode = "" } = waiting ?? {};
-  const record = { ...before, ...changes, drainWait, reason, reasonCode };
+  const { message: reason = "", code: reasonCode = "", subjects = [] } = waiting ?? {};
+  const record = {
+    ...before,
+    ...changes,
+    drainWait,
+    reason,
+    reasonCode,
+    reasonSubjects: [...subjects],
+  };
   const isReported = REPORTED.includes(record.purpose) || record.step === Step.UNCORDON;
   return {
     kind: "write",

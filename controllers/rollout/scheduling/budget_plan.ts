@@ -158,12 +158,15 @@ export function assignBudgetSlots(facts: BudgetFacts): BudgetDecision {
     grants: [...slots.values()],
     waits: waits.map(({ candidate, reason }, place) => {
       const isFarBack = place >= FAR_BACK && OF_TURN.includes(reason.code);
-      const { message, code } = isFarBack ? DisruptionReason.WaitingForDisruptionBudget() : reason;
+      const { message, code, subjects = [] } = isFarBack
+        ? DisruptionReason.WaitingForDisruptionBudget()
+        : reason;
       const { machine } = candidate;
       return {
         machine,
         reason: message,
         reasonCode: code,
+        reasonSubjects: [...subjects],
         mustYield: mustYield(candidate, reason, nowMs),
         isDrainBlocker: reason === candidate.drainBlocker,
         isFarBack,

@@ -14,7 +14,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { type Reason } from "../../../lib/base/reason.ts";
+import { about, type Reason } from "../../../lib/base/reason.ts";
 import { isUnobservable } from "../../safety/evidence/lasting_faults.ts";
 import type { Write } from "../../../lib/cosi/plan.ts";
 import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
@@ -229,7 +229,9 @@ function blocked(queue: readonly SlotMember[], facts: SlotFacts): SlotPlan {
   if (stop !== undefined) return stopped(stop, facts);
   const [unhealthy] = regressions;
   if (unhealthy !== undefined) {
-    const waiting = RolloutReason.WaitingForHealthyMachine(describeRegression(unhealthy));
+    const waiting = about(RolloutReason.WaitingForHealthyMachine(describeRegression(unhealthy)), [
+      unhealthy.machine,
+    ]);
     return waitFor(SlotWait.RECOVERY, waiting, facts);
   }
   const waiting = RolloutReason.WaitingForRolloutSlot(busyMachines(facts));
@@ -241,14 +243,21 @@ function stopped(stop: Regression, facts: SlotFacts): SlotPlan {
   const { RolloutStopped, WaitingForHealthyMachine } = RolloutReason;
   // After a restart of the server every failure looks recent.
   const mayBeRestart = stop.isRecent && facts.current.wait !== SlotWait.STOPPED;
-  return mayBeRestart
-    ? waitFor(SlotWait.RECOVERY, WaitingForHealthyMachine(describeRegression(stop)), facts)
-    : waitFor(SlotWait.STOPPED, RolloutStopped(describeRegression(stop)), facts);
+  const reason = (mayBeRestart ? WaitingForHealthyMachine : RolloutStopped)(
+    describeRegression(stop),
+  );
+  const wait = mayBeRestart ? SlotWait.RECOVERY : SlotWait.STOPPED;
+  return waitFor(wait, about(reason, [stop.machine]), facts);
 }
 
 function waitFor(wait: SlotWait, waiting: Reason, facts: SlotFacts): SlotPlan {
   return {
-    ...write(facts, { wait, reason: waiting.message, reasonCode: waiting.code }),
+    ...write(facts, {
+      wait,
+      reason: waiting.message,
+      reasonCode: waiting.code,
+      reasonSubjects: [...waiting.subjects ?? []],
+    }),
     waiting,
     retryAfterMs: RECHECK_MS,
   };
@@ -328,6 +337,9 @@ function write(
     lastNumber,
     ...changes,
   };
-  const { wait = SlotWait.NONE } = current;
-  return { kind: "write", spec: spec.reason === "" ? spec : { reasonCode, wait, ...spec } };
+  const { wait = SlotWait.NONE, reasonSubjects = [] } = current;
+  return {
+    kind: "write",
+    spec: spec.reason === "" ? spec : { reasonCode, reasonSubjects, wait, ...spec },
+  };
 }

@@ -141,6 +141,7 @@ Deno.test("planSlots() assigns no slot while a control plane stays down", () => 
   const plan = planSlots({ ...FACTS, members, current, etcd: ETCD, nowMs: 1e10 });
   deepStrictEqual(plan.kind === "write" && plan.spec, {
     ...current,
+    reasonSubjects: ["machine/a"],
     wait: SlotWait.TURN,
     reboots: [],
     rebooted: [],

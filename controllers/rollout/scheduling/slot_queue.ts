@@ -65,6 +65,7 @@ export interface SlotFacts {
     readonly stoppedSlots?: Readonly<Record<string, string>>;
     readonly reason: string;
     readonly reasonCode?: string;
+    readonly reasonSubjects?: string[];
     readonly wait?: SlotWait;
     readonly lastNumber: bigint;
   };

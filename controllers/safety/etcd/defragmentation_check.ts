@@ -5,7 +5,7 @@
 import { create } from "@bufbuild/protobuf";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { formatError } from "../../../lib/base/errors.ts";
-import type { Reason } from "../../../lib/base/reason.ts";
+import { about, type Reason } from "../../../lib/base/reason.ts";
 import {
   group,
   type Labelled,
@@ -99,7 +99,8 @@ export async function checkDefragmentation(
   const read = await readMembers(asked, polled, context);
   if (typeof read === "string") {
     const advice = polled?.alarms.length ? adviseRelease(controlPlanes) : "";
-    return { refusal: EtcdReason.EtcdMemberUnhealthy(read + advice) };
+    const unready = controlPlanes.flatMap(({ metadata, spec }) => spec.ready ? [] : metadata.id);
+    return { refusal: about(EtcdReason.EtcdMemberUnhealthy(read + advice), unready) };
   }
   const { members, targetOf } = read;
   const next = findNext(status, members);
@@ -229,7 +230,7 @@ function findUnhealthy(
       (alarms.length === 0 && !machine.spec.ready ? "it is not ready" : "");
     if (fault === "") continue;
     const name = memberStateOf(machine) === "outOfService" ? `${id}, which is out of service` : id;
-    return EtcdReason.EtcdMemberUnhealthy(`${name}: ${fault}`);
+    return about(EtcdReason.EtcdMemberUnhealthy(`${name}: ${fault}`), [id]);
   }
   return undefined;
 }

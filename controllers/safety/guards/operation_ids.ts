@@ -85,7 +85,7 @@ export function findDisruptionWait(
   }
   return disruption.step === Step.READY
     ? undefined
-    : storedReason(disruption.reasonCode, disruption.reason);
+    : storedReason(disruption.reasonCode, disruption.reason, disruption.reasonSubjects);
 }
 
 /** Like {@linkcode findDisruptionWait}, but only if the operation must return its rollout slot. */

@@ -100,7 +100,7 @@ const OF_TURN: readonly string[] = [
 
 function blockerOf(spec: MachineSetSlotsSpec | undefined): Reason | undefined {
   return spec?.reason && !OF_TURN.includes(spec.reasonCode)
-    ? storedReason(spec.reasonCode, spec.reason)
+    ? storedReason(spec.reasonCode, spec.reason, spec.reasonSubjects)
     : undefined;
 }
 

@@ -3,7 +3,6 @@
 /** Publishes whether a cluster boots without the server, from what its machines run. @module */
 
 import type { Reason } from "../../../lib/base/reason.ts";
-import { sh } from "../../../lib/base/shell.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { every, many, one, type ReaderOf, unread } from "../../../lib/cosi/inputs.ts";
@@ -20,9 +19,8 @@ import {
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
-import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { IndependenceReason } from "../../../resources/reasons/independence.ts";
-import { ClusterIndependence, hostEntriesCommand } from "../../../resources/risk/independence.ts";
+import { ClusterIndependence } from "../../../resources/risk/independence.ts";
 import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
 import { SiteRevision } from "../../../resources/site/site.ts";
 import { runningFactsOf } from "./boot_facts.ts";
@@ -30,6 +28,11 @@ import { findDependencies, findStaleAddresses, isUnverified } from "./dependenci
 import { API_SERVER_SOURCES, type ApiServer, readApiServer } from "./api_servers.ts";
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 import { RUNNING_CONFIG_STATUSES } from "../../shared/rollout_inputs.ts";
+import {
+  adviceOf,
+  declaredRemedies,
+  fillIn,
+} from "../../../resources/reasons/declared_remedies.ts";
 
 const CONTROL_PLANE = { [LABEL_CONTROL_PLANE_ROLE]: "" };
 
@@ -107,27 +110,6 @@ async function check(
   return { name: machine?.spec.network?.hostname || id, reasons, stale };
 }
 
-function commandsOf(code: string, cluster: string, machine: string): string[] {
-  switch (code) {
-    case IndependenceReason.WorkersDependOnServer.code:
-    case IndependenceReason.BootWaitsForTime.code:
-      return [sh`batuta ctl cluster set ${cluster} --boot-without-server on`];
-    case IndependenceReason.KubePrismOff.code:
-      return [sh`batuta ctl cluster set ${cluster} --control-plane-endpoint URL`];
-    case IndependenceReason.EndpointIsOneControlPlane.code:
-      return [hostEntriesCommand(cluster)];
-    case IndependenceReason.EndpointLacksControlPlanes.code:
-      return [sh`batuta ctl explain cluster ${cluster}`];
-    case IndependenceReason.RunningConfigUnknown.code:
-    case IndependenceReason.ControlPlaneListOutdated.code:
-      return [sh`batuta ctl explain ${machine}`];
-    case IndependenceReason.DiskKeyNotStored.code:
-      return [sh`batuta ctl cluster reboot ${cluster}`];
-    default:
-      return [];
-  }
-}
-
 /** Lists each reason once, with its machines and its fix. */
 function planClusterIndependence(
   { metadata }: Resource<typeof Cluster>,
@@ -140,8 +122,11 @@ function planClusterIndependence(
       return {
         code,
         message: `${listedNames(names)}: ${message}`,
-        nextStep: findReason(code)?.nextStep ?? "",
-        commands: commandsOf(code, metadata.id, names[0] ?? ""),
+        nextStep: adviceOf(code),
+        commands: declaredRemedies(code)
+          .flatMap((each) =>
+            fillIn(each, { cluster: metadata.id, machine: names[0] }).command || []
+          ),
       };
     });
   all.sort((a, b) => a.code.localeCompare(b.code));

@@ -332,9 +332,9 @@ export class ControllerRun {
 }
 
 function fieldsOf(
-  { code, severity, message }: Reason,
-): Pick<ItemWait, "code" | "severity" | "reason"> {
-  return { code, severity, reason: message };
+  { code, severity, message, subjects }: Reason,
+): Pick<ItemWait, "code" | "severity" | "reason" | "subjects"> {
+  return { code, severity, reason: message, ...subjects && { subjects } };
 }
 
 function createWork(controller: Controller, shared: RunShared): Work {

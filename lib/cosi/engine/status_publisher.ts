@@ -185,6 +185,7 @@ export function specOfWait(wait: ItemWait): MessageInitShape<typeof ControllerWa
     severity: wait.severity,
     // Errors should contain no secrets. Redact them anyway, because every client can read this.
     reason: redactParameters(wait.reason),
+    subjects: [...wait.subjects ?? []],
     blockers: wait.blockers.map(({ namespace, type, id }) => ({ namespace, type, id })),
     attempts: wait.attempts,
     since: timestampFromMs(wait.sinceMs),

@@ -26,6 +26,7 @@ export interface ItemWait {
   readonly severity: Severity;
   /** The message of the reason, or the chain of errors. */
   readonly reason: string;
+  readonly subjects?: readonly string[] | undefined;
   readonly blockers: readonly Ref[];
   /** Attempts that failed in a row; 0 for a wait. */
   readonly attempts: number;
@@ -67,7 +68,10 @@ export class WaitRegistry {
     const same = before !== undefined && before.state === wait.state &&
       before.reason === wait.reason;
     this.#items.set(key, same ? { ...wait, sinceMs: before.sinceMs } : wait);
-    if (!same || before.attempts !== wait.attempts || before.code !== wait.code) {
+    if (
+      !same || before.attempts !== wait.attempts || before.code !== wait.code ||
+      String(before.subjects) !== String(wait.subjects)
+    ) {
       this.#onChange(key);
     }
   }

@@ -13,7 +13,7 @@ import { definitionOf, type TargetType } from "../../../resources/notifications/
 import type { Alert } from "../../../controllers/fleet/notifications/findings.ts";
 import type { Delivery } from "./delivery.ts";
 import type { JsonRequest } from "./http.ts";
-import { detailsOf, headingOf, linkOf, severityOf, textOf, titleOf } from "./text.ts";
+import { detailsOf, headingOf, linkOf, remediesOf, severityOf, textOf, titleOf } from "./text.ts";
 
 /** Alertmanager resolves a firing alert that is not repeated within this time. */
 const FIRING_LIFETIME_MS = 3_600_000;
@@ -66,6 +66,7 @@ function webhook({ credentials, message, serverUrl, nowMs }: Delivery): JsonRequ
         summary: headingOf(alert),
         count: alert.count,
         subjects: alert.subjects.map(({ id, name, message }) => ({ id, name, message })),
+        remedies: remediesOf(alert),
         startsAt: timeOf(alert.startsMs),
         endsAt: alert.status === "resolved" ? timeOf(alert.endsMs) : undefined,
       })),
@@ -108,6 +109,7 @@ function alertmanager({ credentials, message, serverUrl, nowMs }: Delivery): Jso
     annotations: {
       summary: headingOf(alert),
       description: detailsOf({ ...alert, status: "firing" }).join("\n"),
+      ...remediesOf(alert).length > 0 && { remedies: remediesOf(alert).join("\n") },
     },
     // Alertmanager refuses an alert that ends before it starts, as after a clock correction.
     startsAt: timeOf(Math.min(alert.startsMs, endMsOf(alert))),

@@ -74,6 +74,7 @@ Deno.test("the reference library of Standard Webhooks verifies a webhook", async
     summary: "cluster prod: a machine is lost",
     count: 1,
     subjects: [{ id: "m", name: SHOWN, message: "not connected" }],
+    remedies: [],
     startsAt: time,
   };
   deepEqual(webhook.verify(body, headers), {

@@ -10,8 +10,17 @@ import {
 } from "../../../resources/notifications/events.ts";
 import { type Alert, plainLine } from "../../../controllers/fleet/notifications/findings.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
+import { ctl } from "../../../lib/base/shell.ts";
+import { BackupReason } from "../../../resources/reasons/backup.ts";
+import { describeRemedies } from "../../../resources/reasons/declared_remedies.ts";
 
 const MAX_TITLE_LENGTH = 200;
+
+/** The events that stand for one reason code. */
+const CODE_OF_EVENT: Readonly<Record<string, string>> = {
+  BackupFailed: BackupReason.EtcdBackupFailed.code,
+  ServerBackupFailed: BackupReason.ServerBackupFailed.code,
+};
 
 /** The highest severity of the alerts. */
 export function severityOf(alerts: readonly Alert[]): string {
@@ -70,6 +79,21 @@ export function detailsOf({ subjects, count, cluster, status }: Alert): string[]
   return count > subjects.length ? [...lines, `and ${count - subjects.length} more`] : lines;
 }
 
+/**
+ * The remedies of an open problem. A message may be read hours later, so it only describes them, and
+ * leaves their commands to `explain`.
+ */
+export function remediesOf({ event, group, status }: Alert): string[] {
+  const code = event === "ActionRequired" ? group : CODE_OF_EVENT[event];
+  return status === "resolved" ? [] : describeRemedies(code ?? "");
+}
+
+function adviceLines(alert: Alert): string[] {
+  const lines = remediesOf(alert).map((text, at) => `Remedy ${at + 1}: ${text}`);
+  const command = ctl("explain", ...alert.cluster ? [alert.cluster] : []);
+  return lines.length === 0 ? [] : [...lines, `For the steps that fit now, run: ${command}`];
+}
+
 /** The title and all details. Alerts that do not fit into `maxLength` are only counted. */
 export function textOf(alerts: readonly Alert[], maxLength: number): string {
   const lines = [titleOf(alerts)];
@@ -79,7 +103,7 @@ export function textOf(alerts: readonly Alert[], maxLength: number): string {
   for (const [index, alert] of causesFirst.entries()) {
     const tag = alert.status === "resolved" ? "resolved" : definitionOf(alert.event).severity;
     const heading = alerts.length > 1 ? ["", `[${tag}] ${headingOf(alert)}`] : [];
-    const details = detailsOf(alert).map((line) => `- ${line}`);
+    const details = [...detailsOf(alert).map((line) => `- ${line}`), ...adviceLines(alert)];
     const block = [...heading, ...details].join("\n");
     if (block.length >= room && index > 0) {
       lines.push("", `and ${alerts.length - index} more alerts`);

@@ -94,7 +94,7 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
     );
     await longLoops.pause();
   }
-  findings.unshift(...checkProblems(facts, findings));
+  findings.unshift(...await checkProblems(facts, findings));
   findings.push(...await checkPodBudgets(facts));
   findings.sort((a, b) => Number(b.isSerious) - Number(a.isSerious));
   return create(DiagnosisSchema, { findings, skipped, bootsWithoutServer });

@@ -40,6 +40,7 @@ async function setUp() {
   const run = (more: Partial<DoctorFacts> = {}) =>
     diagnose({
       ...facts,
+      findMachine: () => undefined,
       expiries: () => [],
       readsAll: () => true,
       listObjects: () => Promise.resolve([]),

@@ -22,32 +22,20 @@ function isVisible({ state, readsAll }: DoctorFacts, { kind, cluster }: Expiry):
   return readsAll(kind === "service_account_key" ? PublicKey : BackendStatus);
 }
 
-function fixOf({ state }: DoctorFacts, { kind, name, cluster }: Expiry) {
-  switch (kind) {
-    case "service_account_key":
-      return { commands: [sh`batuta ctl serviceaccount renew ${name}`] };
-    case "join_token": {
-      const id = listResources(state, DefaultJoinToken)[0]?.spec.tokenId ?? "";
-      const token = peekResource(state, JoinToken, id)?.spec.name ?? "";
-      return { commands: [sh`batuta ctl jointoken renew ${token} --ttl 8760h`] };
-    }
-    case "cluster_ca":
-      return name === "talos" || name === "kubernetes"
-        ? { commands: [sh`batuta ctl cluster rotate ${cluster} ${`${name}-ca`}`] }
-        : {
-          nextStep: "Batuta cannot rotate this CA. Move the workloads to a new cluster in time.",
-        };
-    case "api_ca":
-      return {
-        nextStep: "Set api.tls, or move ca.pem and ca.key out of api.directory to get a new CA. " +
-          "Every client must then trust the new certificate.",
-      };
-    case "tls_certificate":
-      return {
-        nextStep: "Replace the certificate's files, or with ACME read the server's log for the " +
-          "failed renewal. Then send SIGHUP to the server.",
-      };
+function commandOf({ state }: DoctorFacts, { kind, name, cluster }: Expiry): string | undefined {
+  if (kind === "service_account_key") return sh`batuta ctl serviceaccount renew ${name}`;
+  if (kind === "join_token") {
+    const id = listResources(state, DefaultJoinToken)[0]?.spec.tokenId ?? "";
+    const token = peekResource(state, JoinToken, id)?.spec.name ?? "";
+    return sh`batuta ctl jointoken renew ${token} --ttl 8760h`;
   }
+  const isRotated = kind === "cluster_ca" && (name === "talos" || name === "kubernetes");
+  return isRotated ? sh`batuta ctl cluster rotate ${cluster} ${`${name}-ca`}` : undefined;
+}
+
+function fixOf(facts: DoctorFacts, expiry: Expiry) {
+  const command = commandOf(facts, expiry);
+  return command === undefined ? { when: expiry.kind } : { when: "renewable", commands: [command] };
 }
 
 /** Lists what expires soon, or has expired. */

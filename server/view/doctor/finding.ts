@@ -13,9 +13,10 @@ import {
   type Diagnosis_Finding,
   Diagnosis_FindingSchema,
 } from "../../../proto/gen/batuta/view_pb.ts";
-import { findReason } from "../../../resources/reasons/catalogue.ts";
 import type { Config } from "../../config/parse_config.ts";
 import type { OpenProblem } from "../explain/open_problems.ts";
+import { declaredRemedies, fillIn } from "../../../resources/reasons/declared_remedies.ts";
+import type { FindMachine } from "../fleet/row.ts";
 
 export type Finding = Diagnosis_Finding;
 
@@ -39,6 +40,7 @@ export interface DoctorFacts extends DoctorSource {
   readonly state: StateView;
   /** The open problems that the caller may read. */
   readonly problems: readonly OpenProblem[];
+  readonly findMachine: FindMachine;
   /** Whether the caller may read every resource of a type. */
   readonly readsAll: (type: ResourceType) => boolean;
   readonly nowMs: number;
@@ -47,24 +49,36 @@ export interface DoctorFacts extends DoctorSource {
 /** Without a schedule, a backup counts as recent for this long. */
 export const RECENT_MS = 2 * 86_400_000;
 
-/** The next step is that of the reason's code, unless one is given. */
+interface Details {
+  readonly isSerious?: boolean;
+  readonly cluster?: string;
+  /** Selects among the remedies of the reason's code. */
+  readonly when?: string;
+  /** The steps of its first remedy, if they depend on more than the cluster's name. */
+  readonly commands?: readonly string[];
+  /** Who manages the cluster, and would undo a command. */
+  readonly owner?: string;
+}
+
+/** A finding with the remedies of its code. Those that depend on the state are only described. */
 export function findingOf(
   { code, message }: Reason,
-  details: {
-    readonly isSerious?: boolean;
-    readonly cluster?: string;
-    readonly nextStep?: string;
-    readonly commands?: readonly string[];
-  },
+  { when, commands: given, owner, ...place }: Details,
 ): Finding {
-  const { commands = [], nextStep = findReason(code)?.nextStep ?? "", ...rest } = details;
-  return create(Diagnosis_FindingSchema, {
-    code,
-    message,
-    nextStep,
-    commands: [...commands],
-    ...rest,
-  });
+  const all = declaredRemedies(code).filter((each) =>
+    each.when === undefined || each.when === when
+  );
+  const plain = all.filter(({ advisor }) => advisor === undefined);
+  const [first, ...others] = (plain.length > 0 ? plain : all).map((each) => fillIn(each, place));
+  if (first === undefined) return create(Diagnosis_FindingSchema, { code, message, ...place });
+  const commands = owner ? [] : [...given ?? [first.command].filter(Boolean)];
+  const nextStep = first.description + (owner ? ` Do so through ${owner}, which manages it.` : "");
+  const command = commands.join(" &&\n");
+  const step = command === first.command
+    ? first
+    : { ...first, action: "manual", args: [], command };
+  const remedies = [{ ...step, description: nextStep }, ...others];
+  return create(Diagnosis_FindingSchema, { code, message, nextStep, commands, remedies, ...place });
 }
 
 /** The command that sets a key of the server's configuration. Only Admins learn the file's path. */

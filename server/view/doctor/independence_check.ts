@@ -26,7 +26,7 @@ export function checkIndependence(state: StateView, cluster: Resource<typeof Clu
   return dependencies.map(({ code, message, commands }) => {
     const reason = storedReason(code, `it does not boot without the server: ${message}`);
     return OF_SETTINGS.includes(code)
-      ? changeOf(cluster, reason, commands)
+      ? changeOf(cluster, reason, { commands })
       : findingOf(reason, { cluster: id, commands });
   });
 }

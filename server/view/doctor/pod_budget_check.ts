@@ -30,18 +30,12 @@ export async function checkPodBudgets(
           return [];
         })
       );
-      const nextStep = "Do that before the next reboot, upgrade or removal.";
-      return texts.map((text) =>
-        findingOf(RemovalReason.DrainBlockedByPDB(text), { cluster, nextStep })
-      );
+      return texts.map((text) => findingOf(RemovalReason.DrainBlockedByPDB(text), { cluster }));
     } catch (error) {
       if (codeOf(error) === undefined && !signal.aborted) throw error;
       const text = `not checked: PodDisruptionBudgets (${formatError(error)})`;
       return [
-        findingOf(DoctorReason.SurveyIncomplete(text), {
-          cluster,
-          nextStep: "Fix the error, and run the doctor again.",
-        }),
+        findingOf(DoctorReason.SurveyIncomplete(text), { cluster }),
       ];
     }
   };

@@ -8,13 +8,20 @@ import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import type { Row } from "../fleet/row.ts";
 import type { Cause } from "./explanation.ts";
 import type { FindingReader } from "./findings.ts";
-import { groupProblems, type Problem, rank } from "./problems.ts";
+import { groupProblems, ownKeyOf, type Problem, rank } from "./problems.ts";
 import { isOverdue } from "./overdue.ts";
-import { listRemedies } from "../remedies/table.ts";
-import { codesOf } from "../../../lib/base/reason.ts";
+import { listRemedies } from "../remedies/list.ts";
+import { codesOf, subjectsOf } from "../../../lib/base/reason.ts";
+import { findReason } from "../../../resources/reasons/catalogue.ts";
+import { adviceOf } from "../../../resources/reasons/declared_remedies.ts";
+import { isSpecific, type Remedy } from "../../../resources/reasons/remedy.ts";
+import { cancelRemovals } from "../remedies/membership.ts";
 
 /** The recovery of a full etcd waits for these, so they come before it. */
 const BLOCKS_DEFRAGMENTATION = codesOf(EtcdReason.EtcdMemberUnhealthy, EtcdReason.EtcdDiskTooFull);
+
+/** A problem's `command` is never one with these losses, because scripts may run it. */
+const ERASING: readonly Remedy["loss"][] = ["disk", "data"];
 
 /** Limits the cost of a scan for notifications. */
 const MAX_TIED = 8;
@@ -44,7 +51,7 @@ export async function listLeadingCauses(
   const tied = others.filter(({ obstacle }) => byCauseFirst(first.obstacle, obstacle) === 0);
   for (const problem of tied.length > 0 ? [first, ...tied.slice(0, MAX_TIED)] : []) {
     const [obstacle] = await withRemedies(reader, [problem]);
-    if (obstacle?.remedies.length) return problem.causes;
+    if (obstacle?.remedies.some(isSpecific)) return problem.causes;
   }
   return first.causes;
 }
@@ -54,22 +61,48 @@ export async function withRemedies(
   reader: FindingReader,
   problems: readonly Problem[],
 ): Promise<Obstacle[]> {
-  const obstacles: Obstacle[] = [];
-  for (const { first, causes, obstacle } of problems) {
-    const here = causes.filter(({ cluster }) => cluster === first.cluster);
-    const remedies = first.causedBy ? [] : await listRemedies({
-      reader,
-      code: obstacle.code,
-      cluster: first.cluster ?? "",
-      ref: first.ref,
-      blockers: first.wait?.blockers ?? [],
-      machines: distinct(here.flatMap(({ machine }) => machine ?? [])),
-      named: distinct(here.flatMap(({ named = [] }) => named)),
-      isOverdue: obstacle.symptoms.some(isOverdue),
-    });
-    obstacles.push({ ...obstacle, remedies: remedies.map((one) => create(RemedySchema, one)) });
+  const byKey = new Map<string, Remedy[]>();
+  for (const problem of problems.filter(({ first }) => !first.causedBy)) {
+    byKey.set(ownKeyOf(problem.first), await remediesOf(reader, problem));
   }
-  return obstacles;
+  return problems.map(({ first, obstacle }) => {
+    // The usual advice for a symptom can do harm: without a quorum, it destroys etcd's last copy.
+    const cause = first.causedBy ?? first;
+    const remedies = byKey.get(ownKeyOf(cause)) ?? [];
+    const [next] = remedies;
+    const isNormal = cause.reason.severity === "progress" && !obstacle.needsPerson;
+    return {
+      ...obstacle,
+      nextStep: isNormal && findReason(cause.reason.code)?.outlook || next?.description ||
+        adviceOf(cause.reason.code),
+      command: next && !ERASING.includes(next.loss) ? next.command : "",
+      remedies: first.causedBy ? [] : remedies.map((one) => create(RemedySchema, one)),
+    };
+  });
+}
+
+async function remediesOf(
+  reader: FindingReader,
+  { first, causes, obstacle }: Problem,
+): Promise<Remedy[]> {
+  const here = causes.filter(({ cluster }) => cluster === first.cluster);
+  const situation = {
+    reader,
+    code: obstacle.code,
+    cluster: first.cluster ?? "",
+    ref: first.ref,
+    blockers: first.wait?.blockers ?? [],
+    machines: distinct(here.flatMap(({ machine }) => machine ?? [])),
+    named: distinct(here.flatMap(({ named = [] }) => named)),
+    rollouts: subjectsOf(first.reason, "rollout"),
+    isOverdue: obstacle.symptoms.some(isOverdue),
+  };
+  const remedies = await listRemedies(situation);
+  if (obstacle.severity === "progress") return remedies;
+  // Giving up a removal ends any wait of it, but is the last thing that its author wants.
+  const cancellations = cancelRemovals(situation)
+    .filter(({ command }) => remedies.every((remedy) => remedy.command !== command));
+  return [...remedies, ...cancellations];
 }
 
 /** Sorts causes before symptoms, and the cause to end first before the others. */
@@ -87,7 +120,7 @@ function priorityOf(problem: Obstacle): number[] {
     isOutage && isFault,
     needsPerson || isOutage,
     Math.max(...[problem, ...symptoms].map(rank)),
-    remedies.length > 0,
+    remedies.some(isSpecific),
   ].map(Number);
 }
 

@@ -35,6 +35,7 @@ import { linkSymptoms } from "./symptoms.ts";
 import { renderExplanation } from "./render.ts";
 import { idOf, NOW_MS, StagedCluster } from "./testing_cluster.ts";
 import { EtcdBackupStoreStatus, STORE_STATUS_ID } from "../../../resources/backup/backup_store.ts";
+import { about } from "../../../lib/base/reason.ts";
 
 const [CP2, CP3, WORKER] = [idOf("cp-2"), idOf("cp-3"), idOf("worker-1")];
 const NO_QUORUM = { "cp-1": "unhealthy", "cp-2": "disconnected", "cp-3": "disconnected" } as const;
@@ -136,7 +137,7 @@ Deno.test("a worker that is off is no symptom of a lost quorum", async () => {
 Deno.test("after a recovery, the advice is to complete the control plane", async () => {
   const cluster = new StagedCluster({ "cp-2": "off", "cp-3": "off" })
     .put(EtcdRecoveryStatus, "prod", { spec: { stale: [CP2, CP3] } })
-    .wait(BackupReason.EtcdRestoredWithoutMachines(`${CP2}, ${CP3}`));
+    .wait(about(BackupReason.EtcdRestoredWithoutMachines(`${CP2}, ${CP3}`), [CP2, CP3]));
   deepStrictEqual(await adviceOf(cluster), [[
     "EtcdRestoredWithoutMachines",
     "powerOn",
@@ -220,6 +221,7 @@ Deno.test("a cluster's explanation names the new mainboard of a disconnected mem
   deepStrictEqual(await adviceOf(cluster), [[
     "MachineReturned",
     `machine readmit ${WORKER} --as new`,
+    "manual",
   ]]);
 });
 

@@ -16,7 +16,7 @@ import {
 } from "../../../resources/cluster/cluster_machine.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { createReader, Explainer } from "./explain.ts";
-import { causesOf, problemsOf } from "./problems.ts";
+import { causesOf, groupProblems } from "./problems.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { JoinRefusal } from "../../../resources/link/admission.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
@@ -142,7 +142,7 @@ async function textOf(
 
 async function codesOf(state: FakeState, type: ResourceType, id: string): Promise<string[]> {
   const explanation = await explain(state, refOf(type, id), NOW_MS);
-  return problemsOf(causesOf(explanation), NOW_MS).map(({ code }) => code);
+  return groupProblems(causesOf(explanation), NOW_MS).map(({ obstacle }) => obstacle.code);
 }
 
 const A = "1d4f0c6e-0000-4000-8000-00000000000a";
@@ -184,8 +184,9 @@ Deno.test("explain() shows the invalid patch first, for every resource that the 
   for (const [type, id] of starts) {
     deepStrictEqual((await textOf(state, type, id)).split("\n"), [
       `Action required: ${error}`,
-      "  Next step: Fix or delete the config patch.",
-      "  Command:   batuta ctl edit configpatch '500 cni'",
+      "  Remedy 1:  Fix or delete the config patch.",
+      "             batuta ctl patch edit '500 cni'",
+      "             Loses: nothing.",
       "  Machine:   node-a",
       "  Reason:    InvalidConfigPatch, for 3m",
       "",

@@ -34,14 +34,12 @@ export interface Finding {
   /** The message without the details that differ from machine to machine. */
   readonly general: string;
   readonly machine?: Row | undefined;
-  /** The other machines that the message names. */
+  /** The other machines that the reason names. */
   readonly named?: readonly Row[];
   readonly cluster?: string | undefined;
   readonly sinceMs?: number | undefined;
   readonly wait?: ControllerWaitSpec | undefined;
   readonly incident?: Incident | undefined;
-  /** Replaces the command of the reason's code. */
-  readonly command?: string;
   /** The finding is generic, and is omitted if a wait above it in the tree has a reason. */
   readonly isVague?: boolean;
 }

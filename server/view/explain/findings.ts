@@ -4,13 +4,13 @@
 
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { parseMachineId } from "../../../lib/base/ids.ts";
-import type { Reason } from "../../../lib/base/reason.ts";
+import { type Reason, subjectsOf } from "../../../lib/base/reason.ts";
 import type { ControllerWaitSpec } from "../../../proto/gen/batuta/engine_pb.ts";
-import { MachineState } from "../../../proto/gen/batuta/view_pb.ts";
-import { generalMessage, uuidsIn, withHostNames } from "../../../resources/machine/host_names.ts";
+import { MachineFlag, MachineState } from "../../../proto/gen/batuta/view_pb.ts";
+import { generalMessage, withHostNames } from "../../../resources/machine/host_names.ts";
 import { HEALTH_CONTROLLER, reasonOfWait } from "../../../resources/machine/machine_state.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
-import { type FindMachine, isControlPlaneChanging } from "../fleet/row.ts";
+import { type FindMachine, isConnected, isControlPlaneChanging, type Row } from "../fleet/row.ts";
 import type { Finding } from "./explanation.ts";
 import { writtenMs } from "../../../lib/cosi/resource.ts";
 import { peekResource, selectionOf, type StateView } from "../../../lib/cosi/typed.ts";
@@ -28,15 +28,21 @@ import {
   LABEL_CONTROL_PLANE_ROLE,
 } from "../../../resources/labels.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
-import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
+import {
+  ClusterDisruptions,
+  DisruptionRequest,
+} from "../../../resources/maintenance/disruption.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
-import { listDrained, subcommandToEndDrain } from "../../../resources/maintenance/drains.ts";
+import { listDrained } from "../../../resources/maintenance/drains.ts";
 import { API_WAITS } from "../fleet/suspects.ts";
-import { ctl } from "../../../lib/base/shell.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { findQuorumLoss, isPoweredOff } from "../fleet/quorum.ts";
+import {
+  describeOutOfService,
+  outOfServiceOf,
+} from "../../../resources/maintenance/out_of_service.ts";
 
 /** What the finding of a wait depends on. */
 export interface FindingReader extends StateView {
@@ -59,7 +65,9 @@ export function findingOf(
     reason: { ...reason, message: named(reason.message) },
     general: named(machine ? generalMessage(reason.message, id, machine.name) : reason.message),
     machine,
-    named: uuidsIn(reason.message).flatMap((other) => other === id ? [] : findMachine(other) ?? []),
+    named: subjectsOf(reason, "machine").flatMap((other) =>
+      other === id ? [] : findMachine(other) ?? []
+    ),
     cluster: machine?.cluster,
   };
 }
@@ -97,23 +105,17 @@ export function findingOfWait(
     const isOverdue = machine.cause.code === MachineReason.MachineUnhealthy.code &&
       machine.cause.message === wait.reason;
     const isDiagnosed = machine.isDiagnosed && code === MachineReason.MachineNotReady.code;
-    const isPlanned = machine.cause.code === MachineReason.MachineOutOfService.code &&
-      wait.controller === HEALTH_CONTROLLER;
-    if (followsFromAway || isOverdue || isDiagnosed || isPlanned) {
+    if (followsFromAway || isOverdue || isDiagnosed) {
       finding = findingOf(findMachine, itemId, machine.cause);
     }
   }
+  const absence = machine && findPlannedAbsence(reader, machine, wait);
+  if (absence !== undefined) finding = findingOf(findMachine, itemId, absence);
   if (code === DisruptionReason.DisruptionBudgetExhausted.code) {
     const budget = peekResource(reader, ClusterDisruptions, machine?.cluster ?? itemId)?.spec;
     const drained = listDrained(budget).filter((id) => id !== itemId);
-    const [first] = drained;
-    if (first !== undefined) {
-      const reason = DisruptionReason.DrainUsesBudget(drained);
-      const subcommand = subcommandToEndDrain(peekResource(reader, ClusterMachineStatus, first));
-      finding = {
-        ...findingOf(findMachine, itemId, reason),
-        command: ctl("machine", subcommand, first),
-      };
+    if (drained.length > 0) {
+      finding = findingOf(findMachine, itemId, DisruptionReason.DrainUsesBudget(drained));
     }
   }
   if (
@@ -124,6 +126,24 @@ export function findingOfWait(
     finding = { reason, general: down.message, cluster: itemId };
   }
   return { ...finding, wait, sinceMs: since && timestampMs(since) };
+}
+
+/** A machine that is out of service may be down, even while it has a fault of another kind. */
+function findPlannedAbsence(
+  reader: FindingReader,
+  machine: Row,
+  { controller, code, state }: ControllerWaitSpec,
+): Reason | undefined {
+  if (!(machine.flags & MachineFlag.OUT_OF_SERVICE)) return undefined;
+  const isOwnCause = machine.cause?.code === MachineReason.MachineOutOfService.code;
+  const isOfAbsence = isConnected(machine)
+    ? isOwnCause && controller === HEALTH_CONTROLLER
+    : controller === HEALTH_CONTROLLER || state === "failing" ||
+      code === MachineReason.MachineDisconnected.code;
+  if (!isOfAbsence) return undefined;
+  if (isOwnCause) return machine.cause;
+  const mark = outOfServiceOf(peekResource(reader, DisruptionRequest, machine.id));
+  return mark && describeOutOfService(mark, undefined);
 }
 
 /** Whether the Kubernetes API of a cluster that has been ready is down without a planned change. */

@@ -37,7 +37,7 @@ import {
 import { shareFleet } from "../fleet/table.ts";
 import { createReader, Explainer } from "./explain.ts";
 import { listOpenProblems } from "./open_problems.ts";
-import { causesOf, problemsOf } from "./problems.ts";
+import { causesOf, groupProblems } from "./problems.ts";
 import { viewOf } from "./testing.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { MachineProblems } from "../../../resources/machine/machine_problems.ts";
@@ -109,9 +109,9 @@ async function openFleet(size: number) {
         reason.message,
       );
     }
-    return problemsOf(all, clock.nowMs()).map(({ code, count, clusters, isOutage }) =>
-      `${code} ${count} [${clusters}]${isOutage ? " outage" : ""}`
-    );
+    return groupProblems(all, clock.nowMs()).map((
+      { obstacle: { code, count, clusters, isOutage } },
+    ) => `${code} ${count} [${clusters}]${isOutage ? " outage" : ""}`);
   };
   return {
     state,

@@ -7,6 +7,7 @@ import { onlyCauses } from "../../../resources/reasons/problem_text.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { ProgressDeadlineStatus, Rollout } from "../../../resources/rollout/rollout.ts";
 import { idOf, StagedCluster } from "./testing_cluster.ts";
+import { about } from "../../../lib/base/reason.ts";
 
 function lateCluster(): StagedCluster {
   const change = { kind: Kind.TALOS, revision: "1.14.0" };
@@ -14,7 +15,11 @@ function lateCluster(): StagedCluster {
   return new StagedCluster()
     .put(Rollout, "prod-a1", { spec: { id: "a1", change } })
     .put(ProgressDeadlineStatus, "prod", { spec: { operations } })
-    .wait(RolloutReason.ProgressDeadlineExceeded("the upgrade", "30m", idOf("worker-1")));
+    .wait(
+      about(RolloutReason.ProgressDeadlineExceeded("the upgrade", "30m", "worker-1"), [
+        idOf("worker-1"),
+      ]),
+    );
 }
 
 const reason = (code: string) => storedReason(code, code);
@@ -44,6 +49,6 @@ Deno.test("neither a failed backup nor a wait for a turn is the cause", async ()
     .wait(reason("WaitingForRolloutSlot"), "worker-1");
   deepStrictEqual(await callsOf(cluster), [
     "ProgressDeadlineExceeded, rollout undo prod/talos",
-    "EtcdBackupFailed",
+    "EtcdBackupFailed, backup create prod",
   ]);
 });

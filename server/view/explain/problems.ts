@@ -9,10 +9,9 @@ import {
   SEVERITIES,
   SHOW_WAIT_AFTER_MS,
 } from "../../../lib/base/reason.ts";
-import { shellWord } from "../../../lib/base/shell.ts";
+import { listedNames } from "../../../lib/base/words.ts";
 import type { Ref } from "../../../lib/cosi/resource.ts";
 import { type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
-import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
@@ -22,8 +21,6 @@ import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { withoutSymptoms } from "./lasting.ts";
 import { isOverdue } from "./overdue.ts";
 import { linkSymptoms } from "./symptoms.ts";
-import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
-import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
 
 /** Equal findings, and their form for clients. */
@@ -35,7 +32,6 @@ export interface Problem {
 
 const MAX_SYMPTOMS = 8;
 const MAX_REFS = 20;
-const PLACEHOLDER = /<\w+>/g;
 
 /** These blockers do not end by themselves within a minute. */
 const LASTING: ReadonlySet<string> = new Set([
@@ -110,19 +106,14 @@ export function groupProblems(all: readonly Cause[], nowMs: number): Problem[] {
     cause.isOutage ||= problem.obstacle.isOutage && problem.obstacle.isFault;
     if (isOverdue(problem.obstacle)) {
       Object.assign(cause, { severity: "actionRequired", needsPerson: true, isFault: true });
-      if (causedBy.reason.severity === "progress") cause.nextStep = problem.obstacle.nextStep;
       cause.symptoms.unshift(...symptomOf(problem));
     } else if (cause.symptoms.length < MAX_SYMPTOMS) cause.symptoms.push(...symptomOf(problem));
   }
   return problems;
 }
 
-/** The same problems, without their findings. */
-export function problemsOf(all: readonly Cause[], nowMs: number): Obstacle[] {
-  return groupProblems(all, nowMs).map(({ obstacle }) => obstacle);
-}
-
-function ownKeyOf({ reason, general }: Cause): string {
+/** Equal findings have the same key. */
+export function ownKeyOf({ reason, general }: Cause): string {
   return `${reason.code} ${general}`;
 }
 
@@ -139,24 +130,20 @@ function symptomOf({ first, obstacle }: Problem): Obstacle[] {
   return [create(ObstacleSchema, { code, severity, reason, count, machine, machineNames })];
 }
 
-/** Without a quorum, the usual advice for a symptom could destroy the last copy of etcd. */
-function advisedCodeOf({ reason, causedBy }: Cause): string {
-  const { code } = EtcdReason.EtcdQuorumLost;
-  return causedBy?.reason.code === code ? code : reason.code;
-}
-
 function describeGroup(first: Cause, group: readonly Cause[], nowMs: number): Obstacle {
   const causes = [...new Map(group.map((cause) => [cause.ref.id, cause])).values()];
   const listed = causes.slice(0, MAX_REFS);
   const { reason, general } = first;
   const isSame = causes.every((other) => other.reason.message === reason.message);
   const oldestMs = group.reduce((ms, cause) => Math.min(ms, cause.sinceMs || ms), Infinity);
-  const { nextStep = "", command = "" } = findReason(advisedCodeOf(first)) ?? {};
+  const machineNames = listed.flatMap(({ machine }) => machine ? machine.name || machine.id : []);
   const sinceMs = isFinite(oldestMs) ? Math.max(0, oldestMs) : 0;
   return create(ObstacleSchema, {
     code: reason.code,
     severity: reason.severity,
-    reason: isSame ? reason.message : general,
+    reason: isSame
+      ? reason.message
+      : general.replaceAll("<machine>", () => listedNames(machineNames)),
     count: causes.length,
     refs: listed.map(({ ref }) => ref),
     since: Math.floor(sinceMs / 1000),
@@ -165,13 +152,10 @@ function describeGroup(first: Cause, group: readonly Cause[], nowMs: number): Ob
     isOutage: causes.some(isOutage),
     clusters: [...new Set(causes.flatMap(({ cluster }) => cluster || []))].sort(),
     isFault: isFault(reason, nowMs - sinceMs),
-    nextStep: nextStep + offerCancellation(first),
-    // The kernel log would lead away from the component's log.
-    command: first.incident?.log.length ? "" : first.command ?? fillIn(command, first),
     causedBy: first.causedBy?.reason.code ?? "",
     ...first.incident && { incident: first.incident },
     machine: first.machine?.id ?? "",
-    machineNames: listed.flatMap(({ machine }) => machine ? machine.name || machine.id : []),
+    machineNames,
     isMissing: first.path[0]?.isMissing === true,
     chain: first.path.map(({ text, ref }) => ({ text, ...ref && { ref } })),
   });
@@ -188,11 +172,6 @@ function isOutage({ machine, reason: { code } }: Cause): boolean {
     machine?.isDown === true && machine.cause?.code === code;
 }
 
-function offerCancellation({ machine }: Cause): string {
-  if (!machine?.canBeKept) return "";
-  return ` To cancel the removal, run \`ctl machine wipe ${machine.id} --cancel\`.`;
-}
-
 /** The urgency of a severity. */
 export function rank({ severity }: Reason | Obstacle): number {
   return SEVERITIES.indexOf(parseSeverity(severity));
@@ -205,23 +184,4 @@ export function isSummary({ reason }: Cause): boolean {
 
 function blockers({ wait }: Cause): number {
   return wait?.blockers.length ?? 0;
-}
-
-/**
- * Fills in a command's placeholders. A machine is named by UUID, because it chooses its own
- * hostname.
- */
-function fillIn(command: string, { machine, cluster, wait, ref }: Cause): string {
-  const stagedUpgrade = [StagedUpgrade, StagedUpgradeConfig].some(({ type }) => type === ref.type)
-    ? ref.id
-    : undefined;
-  const values: Readonly<Record<string, string | undefined>> = {
-    "<machine>": machine?.id,
-    "<resource>": ref.id,
-    "<cluster>": cluster,
-    "<upgrade>": stagedUpgrade,
-    "<configpatch>": wait?.blockers.find(({ type }) => type === ConfigPatch.type)?.id,
-  };
-  if (command.match(PLACEHOLDER)?.some((name) => !values[name])) return "";
-  return command.replace(PLACEHOLDER, (name) => shellWord(values[name] ?? ""));
 }

@@ -62,7 +62,7 @@ export function age(ms: number): string {
 }
 
 function linesOf(problem: Obstacle, nowMs: number, clusters: readonly string[] = []): string[] {
-  const { code, severity, reason, count, since, attempts, nextStep, command, machine } = problem;
+  const { code, severity, reason, count, since, attempts, nextStep, machine } = problem;
   const all = machine ? problem.machineNames : problem.refs.map(describeResource);
   const names = all.slice(0, MAX_NAMES);
   const more = count > names.length ? ` and ${count - names.length} more` : "";
@@ -73,8 +73,6 @@ function linesOf(problem: Obstacle, nowMs: number, clusters: readonly string[] =
   ];
   const { component, error, patches = [], autoRevert = "" } = problem.incident ?? {};
   const { remedies, symptoms } = problem;
-  const isNormal = severity === "progress";
-  const isRemedy = remedies.some((remedy) => remedy.command === command);
   const hasUndo = remedies.some(({ loss }) => loss === "change");
   const reverts = patches.map(({ id, change, advice }) =>
     advice || (hasUndo ? "" : sh`batuta ctl rollout undo change/${String(change)} # ${id}`)
@@ -84,8 +82,7 @@ function linesOf(problem: Obstacle, nowMs: number, clusters: readonly string[] =
     // The error of a probe is part of the reason.
     ...fieldLines("Log", error && !reason.includes(error) ? `${component}: ${error}` : ""),
     ...fieldLines("Symptoms", ...symptoms.map((one) => `${describeSymptom(one)} (${one.code})`)),
-    ...fieldLines("Next step", isNormal && remedies.length === 0 ? "" : nextStep),
-    ...fieldLines("Command", isNormal || isRemedy ? "" : command),
+    ...fieldLines("Next step", severity === "progress" || remedies.length > 0 ? "" : nextStep),
     ...remedyLines(problem),
     ...fieldLines("Revert", ...reverts),
     ...fieldLines("Automatic", autoRevert),

@@ -141,9 +141,16 @@ function findRootCause(finding: Cause, candidates: Candidates): Cause | undefine
 }
 
 /** The wait of a cluster or a machine set can repeat that of a machine. */
-function findOriginal({ machine, reason }: Cause, { ofMachines }: Candidates): Cause | undefined {
+function findOriginal(copy: Cause, { ofMachines }: Candidates): Cause | undefined {
+  const { machine, reason: { code, message }, named = [] } = copy;
   if (machine !== undefined) return undefined;
-  return ofMachines.get(reason.code)?.find((each) => reason.message.includes(each.reason.message));
+  const same = ofMachines.get(code) ?? [];
+  // Any controller can fail with these codes, each for a cause of its own.
+  if (code in EngineReason) return same.find(({ reason }) => reason.message === message);
+  const isNamed = ({ id }: Row): boolean => named.some((each) => each.id === id);
+  return same.find((each) =>
+    named.length === 0 || [each.machine ?? [], each.named ?? []].flat().some(isNamed)
+  );
 }
 
 function candidatesOf(causes: readonly Cause[]): Candidates {

@@ -92,7 +92,7 @@ export class StagedCluster {
 
   /** Lets a controller wait at a machine, or else at the cluster. */
   wait(
-    { code, severity, message }: Reason,
+    { code, severity, message, subjects = [] }: Reason,
     machine?: Name,
     state = "waiting",
     blockers: Ref[] = [],
@@ -109,6 +109,7 @@ export class StagedCluster {
         code,
         severity,
         reason: message,
+        subjects: [...subjects],
         blockers,
         since: timestampFromMs(1_000),
       },

@@ -75,7 +75,7 @@ const CASES: readonly (readonly [readonly Write[], string, string?])[] = [
     HERE,
     LEAVING,
     wait("waiting", MachineReason.MachineNotReady("told at 2026-01-02T03:04:05.678Z")),
-  ], "CHANGING told at <time>"],
+  ], "CHANGING told at …"],
   [
     [AWAY, LEAVING],
     "CHANGING the machine is leaving its cluster",
@@ -202,7 +202,7 @@ Deno.test("findRow() puts the address in the network of a gateway first", async 
 Deno.test("generalMessage() leaves out the machine's own name and address, and nothing else", () => {
   strictEqual(
     generalMessage("node-1 waits for node-10:\nCannot dial [fd00::7]:50000", "m", "node-1"),
-    "<machine> waits for node-10: Cannot dial <address>",
+    "<machine> waits for node-10: Cannot dial …",
   );
   strictEqual(
     generalMessage('etcd does not run on "etcd"', "m", "etcd"),

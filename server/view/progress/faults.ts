@@ -29,6 +29,7 @@ import { countSteps, currentStepOf, type ProgressFacts, type Rows } from "./oper
 import { isControlPlaneChanging } from "../fleet/row.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
 import { JoinReason } from "../../../resources/reasons/join.ts";
+import { FIX_COMPONENT } from "../../../resources/reasons/advice.ts";
 
 /** These problems stop no operation, and have their own place on the cluster's pages. */
 const UNRELATED = codesOf(
@@ -169,7 +170,7 @@ function unexplained({ machines }: Operation, at: number): Obstacle[] {
     create(ObstacleSchema, {
       severity: "actionRequired",
       reason: text,
-      nextStep: MachineReason.MachineUnhealthy.nextStep,
+      nextStep: FIX_COMPONENT.description,
       machine: id,
       machineNames: failed.map(({ name }) => name),
       count: failed.length,

@@ -103,7 +103,10 @@ Deno.test("a machine that has timed out has a reason and a remedy without an exp
     w1: { state: State.NEEDS_YOU, reason: "<machine> hangs" },
   });
   deepStrictEqual(faults, ["Booting: host-w1 hangs"]);
-  strictEqual(operation.steps[1]?.faults[0]?.nextStep, findReason("MachineUnhealthy")?.nextStep);
+  strictEqual(
+    operation.steps[1]?.faults[0]?.nextStep,
+    "Fix the component that the message names; its log has the error.",
+  );
 });
 
 Deno.test("a failed upgrade does not stop a deletion, but a timed-out drain does", () => {

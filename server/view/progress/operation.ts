@@ -27,7 +27,7 @@ import type { RecordedRollout } from "../../../controllers/shared/recorded_rollo
 import type { Row } from "../fleet/row.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
-import { findReason } from "../../../resources/reasons/catalogue.ts";
+import { adviceOf } from "../../../resources/reasons/declared_remedies.ts";
 
 /** The cluster's machines, by UUID. */
 export type Rows = ReadonlyMap<
@@ -151,7 +151,7 @@ export function blockerOf(reason: Reason, machine?: MachineProgress): Obstacle {
     severity: reason.severity,
     reason: reason.message,
     needsPerson: reason.severity === "actionRequired",
-    nextStep: findReason(reason.code)?.nextStep ?? "",
+    nextStep: adviceOf(reason.code),
     isFault: true,
     ...machine && { machine: machine.id, machineNames: [machine.name], count: 1 },
   });

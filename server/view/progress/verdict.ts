@@ -190,8 +190,7 @@ function headlineOf(operation: Operation): string {
   const others = ["config", "talos", "reboot"].includes(kind) ? describeOthers(machines) : "";
   const who = obstacle?.machineNames.length === 1 ? obstacle.machineNames[0] : undefined;
   const general = obstacle?.reason;
-  const reason = general?.replaceAll("<machine>", () => who ?? "a machine")
-    .replace(/^the machine\b/, (words) => who ?? words);
+  const reason = general?.replace(/^the machine\b/, (words) => who ?? words);
   switch (phase) {
     case "rolled-back": {
       const verb = machines.some((one) => one.phase === "rolling-back") ? "is being" : "was";

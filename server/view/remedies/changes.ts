@@ -24,14 +24,14 @@ import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
 import { keyOfChange } from "../../../resources/rollout/machine_rollouts.ts";
 import { latestRollouts } from "../../../resources/rollout/participants.ts";
 import { talosMinor } from "../../../lib/lang/version.ts";
-import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
 import { listSuspectRollouts, listWaitingRollouts } from "./suspect_changes.ts";
 import { isConnected } from "../fleet/row.ts";
-import { type Advisor, MAX_COMMANDS, type Situation } from "./situation.ts";
+import { MAX_COMMANDS, type Situation } from "./situation.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { lossOfRisk } from "../../../resources/reasons/risk_losses.ts";
+import type { DeclaredRemedy } from "../../../resources/reasons/advice.ts";
 
 /** The changes that can be undone, by their names in a sentence and in a command. */
 const UNDOABLE: Partial<Record<Kind, { readonly noun: string; readonly word?: string }>> = {
@@ -42,10 +42,6 @@ const UNDOABLE: Partial<Record<Kind, { readonly noun: string; readonly word?: st
   [Kind.KUBERNETES]: { noun: "the Kubernetes upgrade", word: "kubernetes" },
 };
 const REBOOTS = "; each one that has it reboots";
-const MAY_FAIL_AGAIN: Loss = {
-  loss: "availability",
-  loses: "a machine, if the change fails again",
-};
 
 /** The last rollout of each change, the newest first. */
 function listRollouts({ reader, cluster }: Situation): RolloutSpec[] {
@@ -153,7 +149,7 @@ export function undoByKeys(situation: Situation, keys: readonly string[]): Remed
 }
 
 /** Undoes the unfinished rollouts of some kinds. */
-export function undoUnfinished(...kinds: readonly Kind[]): Advisor {
+export function undoUnfinished(...kinds: readonly Kind[]): (situation: Situation) => Remedy[] {
   return (situation) => {
     const unfinished = listRollouts(situation).filter(({ ended }) => ended === undefined);
     return undo(
@@ -164,22 +160,13 @@ export function undoUnfinished(...kinds: readonly Kind[]): Advisor {
 }
 
 /** Undoes the changes of some kinds that the problem keeps from its machines. */
-export function undoWaiting(...kinds: readonly Kind[]): Advisor {
+export function undoWaiting(...kinds: readonly Kind[]): (situation: Situation) => Remedy[] {
   return (situation) => {
     const waiting = situation.machines.slice(0, MAX_COMMANDS)
       .flatMap(({ id }) => listWaitingRollouts(situation.reader, id))
       .filter(({ change }) => change && kinds.includes(change.kind));
     return undoByKeys(situation, waiting.map(({ change }) => keyOfChange(change)));
   };
-}
-
-/** Tries the failed patches or the failed Talos upgrade again. */
-export function retry(rollout: "config" | "talos"): Advisor {
-  return ({ cluster }) => [commandRemedy(
-    "Try the change again, if the failure had another cause.",
-    ["rollout", "resume", `${cluster}/${rollout}`],
-    MAY_FAIL_AGAIN,
-  )];
 }
 
 /** Withdraws the reboots, which frees the disruption budget. That heals no machine. */
@@ -189,18 +176,22 @@ export function cancelReboots({ cluster, machines }: Situation): Remedy[] {
   return [commandRemedy("Cancel the reboots.", ["rollout", "undo", `${cluster}/reboot`], loss)];
 }
 
-/** Accepts the risks with the problem's code. */
-export function approveRisks({ reader, cluster, code }: Situation): Remedy[] {
+/** Approves the risks with the problem's code that concern its machines. */
+export function approveRisks(
+  { reader, cluster, code, machines: own }: Situation,
+  { description }: DeclaredRemedy,
+): Remedy[] {
   const risks = peekResource(reader, ClusterRiskStatus, cluster)?.spec.risks ?? [];
-  return risks.filter((risk) => risk.code === code && risk.verdict === RiskVerdict.UNACKNOWLEDGED)
-    .slice(0, MAX_COMMANDS).map(({ id, machines }) =>
-      commandRemedy(
-        code === RiskReason.ConfigDrift.code
-          ? "Undo the outside change, by applying the server's configuration again."
-          : "Accept the risk, if you want its consequence.",
-        ["rollout", "approve", id],
-        lossOfRisk(code),
-        machines.map((machine) => ({ id: machine })),
-      )
-    );
+  const open = risks.filter((risk) =>
+    risk.code === code && risk.verdict === RiskVerdict.UNACKNOWLEDGED
+  );
+  const ofOwn = open.filter(({ machines }) => own.some(({ id }) => machines.includes(id)));
+  return (ofOwn.length > 0 ? ofOwn : open).slice(0, MAX_COMMANDS).map(({ id, machines }) =>
+    commandRemedy(
+      description,
+      ["rollout", "approve", id],
+      lossOfRisk(code),
+      machines.map((machine) => ({ id: machine })),
+    )
+  );
 }

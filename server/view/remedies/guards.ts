@@ -10,7 +10,7 @@ import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { ClusterHookStatus } from "../../../resources/maintenance/disruption.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
-import { commandRemedy, type Loss, type Remedy } from "../../../resources/reasons/remedy.ts";
+import { commandRemedy, type Remedy } from "../../../resources/reasons/remedy.ts";
 import { describeRollout, readRollouts } from "../../../controllers/shared/recorded_rollouts.ts";
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { MAX_COMMANDS, namesOf, type Situation } from "./situation.ts";
@@ -19,33 +19,13 @@ import {
   type StagedUpgradeSpec,
   StagedUpgradeSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
-
-function lifting(hold: string): Loss {
-  return { loss: "protection", loses: `${hold}, so the waiting changes start` };
-}
-
-/** Ends the pause of a cluster. */
-export function resumeCluster({ cluster }: Situation): Remedy[] {
-  return [
-    commandRemedy("Resume the cluster.", ["rollout", "resume", cluster], lifting("the pause")),
-  ];
-}
-
-/** Ends the global pause. */
-export function resumeAll(): Remedy[] {
-  return [
-    commandRemedy(
-      "Resume all clusters.",
-      ["rollout", "resume", "--all"],
-      lifting("the global pause"),
-    ),
-  ];
-}
+import { lifting } from "../../../resources/reasons/advice.ts";
 
 /** Ends the pauses of single rollouts. */
-export function resumeRollouts({ reader, cluster }: Situation): Remedy[] {
+export function resumeRollouts({ reader, cluster, rollouts }: Situation): Remedy[] {
   const paused = peekHolds(reader, cluster).rollouts?.paused ?? [];
-  return paused.slice(0, MAX_COMMANDS).map(({ rollout }) =>
+  const named = paused.filter(({ rollout }) => rollouts.includes(rollout));
+  return (named.length > 0 ? named : paused).slice(0, MAX_COMMANDS).map(({ rollout }) =>
     commandRemedy(
       `Resume rollout ${rollout}.`,
       ["rollout", "resume", `${cluster}/${rollout}`],
@@ -68,21 +48,6 @@ export function startRolloutsNow({ reader, cluster }: Situation): Remedy[] {
       loses: "the schedule, for that change",
     });
   }).slice(0, MAX_COMMANDS);
-}
-
-/** Unlocks a cluster. */
-export function unlockCluster({ cluster }: Situation): Remedy[] {
-  return [
-    commandRemedy("Unlock the cluster.", ["cluster", "unlock", cluster], lifting("the lock")),
-  ];
-}
-
-/** Opens a maintenance window. */
-export function openWindow({ cluster }: Situation): Remedy[] {
-  const args = ["cluster", "window", "open", cluster];
-  return [
-    commandRemedy("Open a maintenance window now.", args, lifting("the schedule for an hour")),
-  ];
 }
 
 /** Ends the skipping of machines. */
@@ -110,20 +75,6 @@ export function resumeStagedUpgrade({ reader, cluster, ref }: Situation): Remedy
   return [commandRemedy(description, ["rollout", "resume", `fleet/${name}`], lifting("its stop"))];
 }
 
-/** Takes back the staged upgrade that has the problem. */
-export function undoStagedUpgrade({ ref }: Situation): Remedy[] {
-  return [commandRemedy(`Undo staged upgrade ${ref.id}.`, ["rollout", "undo", `fleet/${ref.id}`], {
-    loss: "change",
-    loses: "that change, in every cluster that has it",
-  })];
-}
-
-/** Approves the next wave of a staged upgrade. */
-export function approveWave({ ref }: Situation): Remedy[] {
-  const args = ["rollout", "approve", `fleet/${ref.id}`];
-  return [commandRemedy("Approve the next wave.", args, lifting("the stop before that wave"))];
-}
-
 /** A locked cluster refuses the commands that change it, so unlocking takes their place. */
 export function behindLock(situation: Situation, remedies: readonly Remedy[]): Remedy[] {
   const hold = findHold(peekHolds(situation.reader, situation.cluster), "modify");
@@ -136,7 +87,7 @@ export function behindLock(situation: Situation, remedies: readonly Remedy[]): R
     `Unlock the cluster, because its lock refuses the next step: ${refused.description}`;
   return [
     ...remedies.filter((remedy) => remedy.loss === "none"),
-    ...unlockCluster(situation).map((remedy) => ({ ...remedy, description })),
+    commandRemedy(description, ["cluster", "unlock", situation.cluster], lifting("the lock")),
   ];
 }
 

@@ -36,12 +36,13 @@ export async function repairMachines(situation: Situation): Promise<Remedy[]> {
   const down = { ...situation, machines: situation.machines.filter(isDown) };
   const withoutEtcd = down.machines.filter((machine) => hasBootedWithoutEtcd(situation, machine));
   const others = { ...down, machines: down.machines.filter((one) => !withoutEtcd.includes(one)) };
+  const lost = down.machines.filter(({ flags }) => !(flags & MachineFlag.OUT_OF_SERVICE));
   return [
     ...powerOn(down),
     ...withoutEtcd.map(fixEtcd),
     ...restart(others),
     ...skipWorkers(down),
-    ...await replaceMachines(down),
+    ...await replaceMachines({ ...down, machines: lost }),
   ];
 }
 
@@ -189,16 +190,6 @@ export function confirmHardware({ reader, ref: { id } }: Situation): Remedy[] {
     "Confirm the new hardware, if you have moved the disk.",
     ["machine", "readmit", id, "--as", uuid],
     { loss: "protection", loses: "no data, but the new hardware gets the member's disk keys" },
-    [{ id }],
-  )];
-}
-
-/** Lets a refused machine join again. */
-export function readmit({ ref: { id } }: Situation): Remedy[] {
-  return [commandRemedy(
-    "Readmit the machine, if it is yours.",
-    ["machine", "readmit", id],
-    { loss: "protection", loses: "the check of its identity, for one join" },
     [{ id }],
   )];
 }

@@ -150,12 +150,6 @@ export function cancelRemovals({ machines }: Situation): Remedy[] {
   );
 }
 
-/** For a machine class without free machines. */
-export function addMachine(): Remedy[] {
-  const description = "Boot another machine of the machine class from the boot media.";
-  return [manualRemedy(description, "addMachine", NO_LOSS)];
-}
-
 /** Raises the size of a machine set to the number of its machines. */
 export function keepSurplus({ reader, ref, cluster }: Situation): Remedy[] {
   const nodes = listResources(reader, MachineSetNode, { [LABEL_MACHINE_SET]: ref.id })

@@ -11,6 +11,8 @@ import {
   type Remedy,
 } from "../../../resources/reasons/remedy.ts";
 import type { Situation } from "./situation.ts";
+import { READOPT } from "../../../resources/reasons/advice.ts";
+import { fillIn } from "../../../resources/reasons/declared_remedies.ts";
 
 /** Resolves the differences in the membership, and only then resumes the cluster. */
 export function resolveDifferences(situation: Situation): Remedy[] {
@@ -19,7 +21,7 @@ export function resolveDifferences(situation: Situation): Remedy[] {
   if (check === undefined) return [];
   const [cordoned] = check.cordoned;
   if (cordoned !== undefined) return decideCordon(cordoned);
-  if (check.unlisted.length > 0) return readopt(situation);
+  if (check.unlisted.length > 0) return [fillIn(READOPT, { cluster })];
   const hasUnknownNames = [check.etcdMembers, check.nodes].some((names) => names?.unknown.length);
   if (hasUnknownNames) return forgetMissing(situation);
   // Each of these is also a problem of its machine, which has the remedies.
@@ -39,12 +41,6 @@ function decideCordon(machine: string): Remedy[] {
       loses: "its place in the disruption budget, so another machine may go down beside it",
     }),
   ];
-}
-
-/** Takes back the machines that joined after the server's backup. */
-export function readopt({ cluster }: Situation): Remedy[] {
-  const description = "Take back the machines that have joined since the server's backup.";
-  return [commandRemedy(description, ["cluster", "readopt", cluster], NO_LOSS)];
 }
 
 /** Confirms the installations that were pending in the server's backup. */

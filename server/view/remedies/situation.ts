@@ -8,6 +8,7 @@ import type { StateView } from "../../../lib/cosi/typed.ts";
 import { withHostNames } from "../../../resources/machine/host_names.ts";
 import type { Remedy } from "../../../resources/reasons/remedy.ts";
 import type { FindMachine, Row } from "../fleet/row.ts";
+import type { DeclaredRemedy } from "../../../resources/reasons/advice.ts";
 
 /** One problem in one cluster. */
 export interface Situation {
@@ -21,14 +22,18 @@ export interface Situation {
   readonly blockers: readonly Ref[];
   /** The machines that have the problem. */
   readonly machines: readonly Row[];
-  /** The other machines that its message names. */
+  /** The other machines and the rollouts that its reason names. */
   readonly named: readonly Row[];
+  readonly rollouts: readonly string[];
   /** It has made an operation exceed its progress deadline. */
   readonly isOverdue?: boolean;
 }
 
 /** Lists the remedies of one kind that apply to a situation. */
-export type Advisor = (situation: Situation) => Remedy[] | Promise<Remedy[]>;
+export type Advisor = (
+  situation: Situation,
+  declared: DeclaredRemedy,
+) => Remedy[] | Promise<Remedy[]>;
 
 /** A command takes one machine or change, and more commands would hide the other remedies. */
 export const MAX_COMMANDS = 2;
@@ -40,6 +45,9 @@ export function namesOf(...machines: readonly Row[]): string {
 
 /** Applies an advisor to the machines that the problem waits for, if it names any. */
 export function forNamed(advisor: Advisor): Advisor {
-  return (situation) =>
-    advisor(situation.named.length > 0 ? { ...situation, machines: situation.named } : situation);
+  return (situation, declared) =>
+    advisor(
+      situation.named.length > 0 ? { ...situation, machines: situation.named } : situation,
+      declared,
+    );
 }

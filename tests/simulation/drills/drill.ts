@@ -15,7 +15,12 @@ import { type Fixture, type FixtureOptions, startFixture } from "../world/fixtur
 /** The output of `explain -o json`. */
 interface Explanation {
   readonly text: string;
-  readonly problems: readonly { readonly code: string; readonly remedies: readonly Remedy[] }[];
+  readonly problems: readonly {
+    readonly code: string;
+    readonly severity: string;
+    readonly causedBy: string | null;
+    readonly remedies: readonly Remedy[];
+  }[];
 }
 
 /** The options of a drill. */
@@ -81,6 +86,11 @@ async function readExplanation(fixture: Fixture): Promise<Explanation> {
   fixture.site.expect(`explain answers: ${output}`, outcome === "succeeded");
   const explanation: Explanation = JSON.parse(output);
   fixture.world.note(`$ batuta ctl explain ${CLUSTER}\n${explanation.text}`);
+  const unhelped = explanation.problems.find(({ severity, causedBy, remedies }) =>
+    severity === "actionRequired" && causedBy === null && remedies.length === 0
+  );
+  fixture.site.expect(`${unhelped?.code} has a remedy`, unhelped === undefined);
+  fixture.site.expect("explain prints no placeholder", !/<[a-z]+>/.test(explanation.text));
   return explanation;
 }
 

@@ -123,6 +123,7 @@ function fixWorkload({ world, workloads }: Site): void {
 }
 
 const MANUAL_STEPS: Readonly<Record<ManualStep, Step>> = {
+  manual: decline,
   powerOn,
   powerCycle,
   async addMachine(site, reading) {
@@ -260,6 +261,7 @@ const COMMANDS: Readonly<Record<string, Step>> = {
   "cluster set": decline,
   "cluster recover": decline,
   "cluster upgrade": decline,
+  "backup create": decline,
   "backup restore": decline,
   async "machine reboot"(site, reading) {
     if (!reading.machines.every((each) => needsRestart(site, each))) return;

@@ -33,7 +33,7 @@ uiTest("a missing CNI is named, with a next step that works", { machines: 2 }, a
     );
     const summary = region(await ui.open("/ui/"), "Action required");
     await summary.getByRole("link", { name: /^2 machines no CNI/ }).waitFor();
-    match((await ui.ctl("cluster", "status", "shop"))[1], /Next step: Install a CNI/);
+    match((await ui.ctl("cluster", "status", "shop"))[1], /Remedy 1: +Install a CNI/);
     const [code, output] = await ui.shell(INSTALL);
     strictEqual(code, 0, output);
     await summary.getByText("No action required.").waitFor();

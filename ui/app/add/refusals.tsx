@@ -28,6 +28,7 @@ import { call, creation, put, removal } from "../../core/preview/steps.ts";
 import { matching } from "../../core/text/matching.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { capitalize, count } from "../../core/text/format.ts";
+import { adviceOf } from "../../../resources/reasons/declared_remedies.ts";
 
 type Refusal = Resource<typeof JoinRefusal>;
 
@@ -117,7 +118,7 @@ function Refused(
         <Text mono value={id} /> from <Text value={remoteAddress} />,{" "}
         <Time ms={instantMs(lastSeen)} />
       </span>
-      <Text value={definition?.nextStep ?? ""} />
+      <Text value={adviceOf(code)} />
       <span className="muted">
         <Text value={capitalize(reason)} />
       </span>

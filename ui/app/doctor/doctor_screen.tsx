@@ -13,9 +13,10 @@ import { FilterField } from "../../core/parts/form.tsx";
 import { ReasonCode } from "../../core/parts/help_link.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
 import { Page } from "../../core/parts/page.tsx";
-import { Code, Link, Text } from "../../core/parts/text.tsx";
+import { Link, Text } from "../../core/parts/text.tsx";
 import { capitalize, count, formatNumber } from "../../core/text/format.ts";
 import { matching } from "../../core/text/matching.ts";
+import { Remedies } from "../../core/why/remedies.tsx";
 
 const PAGE_SIZE = 50;
 
@@ -24,7 +25,7 @@ function severityOf({ isSerious }: Diagnosis_Finding): string {
 }
 
 function Finding({ finding }: { readonly finding: Diagnosis_Finding }) {
-  const { code, isSerious, cluster, message, nextStep, commands } = finding;
+  const { code, isSerious, cluster, message, nextStep, remedies } = finding;
   return (
     <li className="stack tight">
       <strong>
@@ -41,8 +42,9 @@ function Finding({ finding }: { readonly finding: Diagnosis_Finding }) {
         <Badge tone={isSerious ? "attention" : "changing"}>{severityOf(finding)}</Badge>
         <ReasonCode code={code} />
       </div>
-      <Text value={nextStep.replaceAll("`", '"')} />
-      {commands.length > 0 && <Code label="Suggested command" text={commands.join("\n")} />}
+      {remedies.length > 0
+        ? <Remedies remedies={remedies} />
+        : <Text value={nextStep.replaceAll("`", '"')} />}
     </li>
   );
 }

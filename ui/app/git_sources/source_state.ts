@@ -10,6 +10,7 @@ import {
 } from "../../../proto/gen/batuta/git_source_pb.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import type { Tone } from "../../core/parts/badge.tsx";
+import { adviceOf } from "../../../resources/reasons/declared_remedies.ts";
 
 /** A source with its optional parts filled in, and its state as a badge. */
 export function sourceOf(info: GitSourceInfo) {
@@ -25,7 +26,7 @@ export function sourceOf(info: GitSourceInfo) {
     : reason?.severity === "progress"
     ? ["changing", status.code === "GitUpgradeInProgress" ? "upgrading" : "syncing"]
     : ["attention", "not synced"];
-  return { ...info, settings, status, tone, word, nextStep: reason?.nextStep };
+  return { ...info, settings, status, tone, word, nextStep: adviceOf(status.code) };
 }
 
 /** The result of {@linkcode sourceOf}. */

@@ -30,7 +30,7 @@ export function Remedies({ remedies }: Pick<Obstacle, "remedies">) {
       {remedies.map(({ description, command, loses }, at) => (
         <li key={at}>
           <div className="stack tight">
-            <Text value={description} />
+            <Text value={description.replaceAll("`", '"')} />
             {command && <Code text={command} label={`Command of remedy ${at + 1}`} />}
             <span className="muted">
               <Text value={`Loses: ${loses}.`} />

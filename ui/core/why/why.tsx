@@ -163,7 +163,7 @@ export function Problem({ obstacle, context, headline, isInHeadline, remedies }:
       {incident && (
         <IncidentCause incident={incident} reason={reason} hasRemedies={Boolean(remedies)} />
       )}
-      {nextStep && !isNormal && (
+      {nextStep && !isNormal && !hasSteps && (
         <p>
           <Text value={nextStep.replaceAll("`", '"')} />
         </p>

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The form in which a reason declares its remedies, and the remedies that several share. @module */
+
+import type { AdvisorName } from "./fitted_remedies.ts";
+import { type Loss, NO_LOSS, type RemedyAction } from "./remedy.ts";
+
+/** A remedy of a reason code. */
+export interface DeclaredRemedy {
+  readonly description: string;
+  /** `manual` by default. */
+  readonly action?: RemedyAction;
+  /**
+   * Its words in angle brackets, such as `<cluster>`, are filled in. The command of a manual step
+   * shows details, or has words in capitals that the user must replace.
+   */
+  readonly command?: string;
+  /** Nothing by default. */
+  readonly loss?: Loss;
+  /** The server replaces the remedy with the steps that fit the state. */
+  readonly advisor?: AdvisorName;
+  /** It is left out if an advisor has found a step. */
+  readonly isFallback?: boolean;
+  /** The one case of a doctor's finding to which it applies. */
+  readonly when?: string;
+}
+
+/** A text is a manual step that loses nothing. */
+export type Advice = string | DeclaredRemedy;
+
+/** A command of `ctl` that carries the remedy out. */
+export function run(description: string, command: string, loss: Loss = NO_LOSS): DeclaredRemedy {
+  return { description, action: "command", command, loss };
+}
+
+/** A manual step for a state in which no fitted remedy applies. */
+export function otherwise(description: string, command = ""): DeclaredRemedy {
+  return { description, command, isFallback: true };
+}
+
+/** The loss of ending a hold. */
+export function lifting(hold: string): Loss {
+  return { loss: "protection", loses: `${hold}, so the waiting changes start` };
+}
+
+export const MAY_FAIL_AGAIN: Loss = {
+  loss: "availability",
+  loses: "a machine, if the change fails again",
+};
+
+export const RETRY_PATCHES: DeclaredRemedy = run(
+  "Try the change again, if the failure had another cause.",
+  "batuta ctl rollout resume <cluster>/config",
+  MAY_FAIL_AGAIN,
+);
+
+export const READMIT: DeclaredRemedy = run(
+  "Readmit the machine, if it is yours and you know why it was refused.",
+  "batuta ctl machine readmit <machine>",
+  { loss: "protection", loses: "the check of its identity, for one join" },
+);
+
+export const READOPT: DeclaredRemedy = run(
+  "Take back the machines that have joined since the server's backup.",
+  "batuta ctl cluster readopt <cluster>",
+);
+
+export const FIX_COMPONENT: DeclaredRemedy = otherwise(
+  "Fix the component that the message names; its log has the error.",
+  "batuta ctl machine logs <machine>",
+);
+
+export const FIX_HEALTH_CHECK: DeclaredRemedy = {
+  description: "Repair the application or the storage that the health check tests.",
+  action: "fixHealthCheck",
+};
+
+export const RELAX_BUDGET: DeclaredRemedy = {
+  description: "Add replicas or capacity until the PodDisruptionBudget allows the eviction.",
+  action: "relaxPodDisruptionBudget",
+};
+
+export const FIX_REFUSAL: DeclaredRemedy = {
+  description: "Fix the cause that the API server names. If an operator such as KubeVirt or " +
+    "Strimzi is moving the pod, wait for it, and do not delete the pod.",
+  action: "fixWorkload",
+};
+
+/** Talos has no shell, so files go only with the Kubernetes objects that own them. */
+export const FREE_DISK: DeclaredRemedy = {
+  description: "Find what fills /var, and delete the pod that owns it with kubectl: its logs and " +
+    "emptyDir volumes go with it. The kubelet removes unused images by itself above 85%.",
+  action: "freeDiskSpace",
+  command: "talosctl --nodes <name> usage /var --depth 4 --humanize --threshold 500000000",
+};

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The remedies that depend on the state of a cluster. The server turns each into the steps that fit
+ * now, which may be none. The descriptions here are for readers who have no state, such as those of
+ * the manual.
+ *
+ * @module
+ */
+
+// deno-fmt-ignore
+const DESCRIPTIONS = {
+  // Machines
+  powerOn: "Power on a machine that is off, or restore its network connection.",
+  restart: "Reboot the machine, unless etcd's quorum needs it.",
+  powerCycle: "Power-cycle the machine. It boots with the previous configuration.",
+  repairMachines: "Power on or reboot a machine that is down. Replace it only if it is lost for good.",
+  repairControlPlanes: "Power on or reboot a control plane that is down. Replace it only while etcd has a quorum.",
+  lostReboot: "If the console shows no boot, power the machine on.",
+  restoreAddress: "Give the machine its former address, and reboot it. Do not wipe or replace it.",
+  confirmHardware: "Confirm the new UUID, if you have moved the disk.",
+  emptyDisk: "Give the machine an empty disk.",
+  endDrains: "Let a drained machine run pods again, when its maintenance is over.",
+  skipWorkers: "Continue the rollout without the worker.",
+  // Membership
+  replaceMachines: "If its disk is new or empty, replace the machine.",
+  continueReplacement: "If its replacement waits, end that wait.",
+  cancelRemovals: "If the machine is being removed, cancel that.",
+  releaseLeaving: "If the machine is being removed, force that.",
+  releaseAwaited: "If that machine is being removed, force that.",
+  keepSurplus: "Raise the size of the machine set.",
+  addThirdControlPlane: "With two control planes, add a third.",
+  // etcd and restores
+  regainQuorum: "Power on the control planes that are down. If they are lost for good, recover etcd from a survivor, or restore a backup.",
+  completeControlPlane: "Bring these control planes back, or replace them.",
+  freeEtcdSpace: "Compact and defragment etcd. If that frees no space, raise its quota.",
+  resolveDifferences: "Take back the machines that have joined since the backup, and decide about each cordoned node.",
+  confirmInstallations: "Confirm the pending installations.",
+  forgetMissing: "If no control plane has joined since the backup, continue without the missing machines.",
+  // Changes
+  undoSuspects: "Undo a change that has failed on the machine.",
+  undoHeld: "Undo the change of the config patch, or fix the patch.",
+  undoBlockingPatches: "Undo the change of the config patch.",
+  undoWaitingConfig: "Undo the change.",
+  undoWaitingImage: "Undo the change of the image.",
+  undoTalos: "Undo the Talos upgrade.",
+  undoKubernetes: "Undo the Kubernetes upgrade.",
+  undoAny: "Undo the unfinished change.",
+  undoBreaking: "Undo the change that breaks the workload.",
+  undoFinishedUpgrade: "Return to the earlier version, if the upgrade is the cause.",
+  repairCanary: "If the change was not the cause, repair the canary.",
+  repairAfterGate: "Undo the change that has failed. If there is none, repair the machine.",
+  cancelReboots: "Cancel the reboots.",
+  approveRisks: "Approve the risk, if you want its consequence.",
+  endOverdue: "Repair the awaited machine, or undo the operation.",
+  // Holds and drains
+  liftHold: "End the pause or the lock, or open a maintenance window.",
+  resumeRollouts: "Resume the rollout.",
+  resumeMachines: "Include a skipped machine in rollouts again.",
+  resumeStagedUpgrade: "Resume the staged upgrade, when the cause of its stop has ended.",
+  startRolloutsNow: "Start only one of the waiting rollouts now.",
+  unblockDrain: "End what keeps the pod or the volume on the node, which the message names.",
+  rebootAnyway: "Let each machine reboot when its drain times out.",
+  skipFailedHooks: "Continue without the hook.",
+  exemptFailing: "Continue without waiting for the workload.",
+} as const;
+
+/** The name of a function in `server/view/remedies/advisors.ts`. */
+export type AdvisorName = keyof typeof DESCRIPTIONS;
+
+interface FittedRemedy {
+  readonly advisor: AdvisorName;
+  readonly description: string;
+}
+
+/** For the `remedies` of a reason. */
+export const Fitted = Object.fromEntries(
+  Object.entries(DESCRIPTIONS).map(([advisor, description]) => [advisor, { advisor, description }]),
+) as Readonly<Record<AdvisorName, FittedRemedy>>;
