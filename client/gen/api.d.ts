@@ -748,8 +748,10 @@ export interface Schemas {
   "batuta.ClusterRiskStatusSpec": { risks: Schemas["batuta.Risk"][]; placementChecks: Record<string, string>; firewallChecks: Record<string, string>; restrictedPorts: string[] };
   "batuta.ClusterRolloutControlSpec": { rollouts: Schemas["batuta.RolloutControl"][] };
   "batuta.ClusterSiteSpec": { revision: string };
-  "batuta.ClusterSurveySpec": { cilium?: Schemas["batuta.ClusterSurveySpec.Cilium"]; presets: string[]; tools: Schemas["batuta.ClusterSurveySpec.Tool"][]; unchecked: Record<string, string> };
+  "batuta.ClusterSurveySpec": { cilium?: Schemas["batuta.ClusterSurveySpec.Cilium"]; presets: string[]; tools: Schemas["batuta.ClusterSurveySpec.Tool"][]; unchecked: Record<string, string>; network?: Schemas["batuta.ClusterSurveySpec.Network"] };
   "batuta.ClusterSurveySpec.Cilium": { mtu: number; devices: string[]; forcesDeviceDetection: boolean; replacesKubeProxy: boolean; hasHostFirewall: boolean };
+  "batuta.ClusterSurveySpec.Network": { cni: string; ports: Schemas["batuta.ClusterSurveySpec.Network.Port"][]; hasKubeProxy: boolean; replacesKubeProxy: boolean; servesNodePorts: boolean; servesHostPorts: boolean; callsApiService: boolean; localApiPort: number };
+  "batuta.ClusterSurveySpec.Network.Port": { protocol: string; port: number; purpose: string; isHealthCheck: boolean };
   "batuta.ClusterSurveySpec.Tool": { kind: "UNKNOWN" | "GITOPS" | "UPGRADES" | "AUTOSCALER"; name: string; deployment: string };
   "batuta.ClusterTemplateRecordSpec": { entries: Schemas["batuta.ClusterTemplateRecordSpec.Entry"][] };
   "batuta.ClusterTemplateRecordSpec.Entry": { type: string; id: string; annotations: string[] };

@@ -16,7 +16,9 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/survey.proto.
  */
 export const file_batuta_survey: GenFile = /*@__PURE__*/
-  fileDesc("ChNiYXR1dGEvc3VydmV5LnByb3RvEgZiYXR1dGEikgQKEUNsdXN0ZXJTdXJ2ZXlTcGVjEjAKBmNpbGl1bRgBIAEoCzIgLmJhdHV0YS5DbHVzdGVyU3VydmV5U3BlYy5DaWxpdW0SDwoHcHJlc2V0cxgCIAMoCRItCgV0b29scxgDIAMoCzIeLmJhdHV0YS5DbHVzdGVyU3VydmV5U3BlYy5Ub29sEjsKCXVuY2hlY2tlZBgEIAMoCzIoLmJhdHV0YS5DbHVzdGVyU3VydmV5U3BlYy5VbmNoZWNrZWRFbnRyeRp/CgZDaWxpdW0SCwoDbXR1GAEgASgNEg8KB2RldmljZXMYAiADKAkSHwoXZm9yY2VzX2RldmljZV9kZXRlY3Rpb24YAyABKAgSGwoTcmVwbGFjZXNfa3ViZV9wcm94eRgEIAEoCBIZChFoYXNfaG9zdF9maXJld2FsbBgFIAEoCBqaAQoEVG9vbBIxCgRraW5kGAEgASgOMiMuYmF0dXRhLkNsdXN0ZXJTdXJ2ZXlTcGVjLlRvb2wuS2luZBIMCgRuYW1lGAIgASgJEhIKCmRlcGxveW1lbnQYAyABKAkiPQoES2luZBILCgdVTktOT1dOEAASCgoGR0lUT1BTEAESDAoIVVBHUkFERVMQAhIOCgpBVVRPU0NBTEVSEAMaMAoOVW5jaGVja2VkRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4AWIGcHJvdG8z");
+  fileDesc(
+    "ChNiYXR1dGEvc3VydmV5LnByb3RvEgZiYXR1dGEihgcKEUNsdXN0ZXJTdXJ2ZXlTcGVjEjAKBmNpbGl1bRgBIAEoCzIgLmJhdHV0YS5DbHVzdGVyU3VydmV5U3BlYy5DaWxpdW0SDwoHcHJlc2V0cxgCIAMoCRItCgV0b29scxgDIAMoCzIeLmJhdHV0YS5DbHVzdGVyU3VydmV5U3BlYy5Ub29sEjsKCXVuY2hlY2tlZBgEIAMoCzIoLmJhdHV0YS5DbHVzdGVyU3VydmV5U3BlYy5VbmNoZWNrZWRFbnRyeRIyCgduZXR3b3JrGAUgASgLMiEuYmF0dXRhLkNsdXN0ZXJTdXJ2ZXlTcGVjLk5ldHdvcmsafwoGQ2lsaXVtEgsKA210dRgBIAEoDRIPCgdkZXZpY2VzGAIgAygJEh8KF2ZvcmNlc19kZXZpY2VfZGV0ZWN0aW9uGAMgASgIEhsKE3JlcGxhY2VzX2t1YmVfcHJveHkYBCABKAgSGQoRaGFzX2hvc3RfZmlyZXdhbGwYBSABKAgamgEKBFRvb2wSMQoEa2luZBgBIAEoDjIjLmJhdHV0YS5DbHVzdGVyU3VydmV5U3BlYy5Ub29sLktpbmQSDAoEbmFtZRgCIAEoCRISCgpkZXBsb3ltZW50GAMgASgJIj0KBEtpbmQSCwoHVU5LTk9XThAAEgoKBkdJVE9QUxABEgwKCFVQR1JBREVTEAISDgoKQVVUT1NDQUxFUhADGr0CCgdOZXR3b3JrEgsKA2NuaRgBIAEoCRI1CgVwb3J0cxgCIAMoCzImLmJhdHV0YS5DbHVzdGVyU3VydmV5U3BlYy5OZXR3b3JrLlBvcnQSFgoOaGFzX2t1YmVfcHJveHkYAyABKAgSGwoTcmVwbGFjZXNfa3ViZV9wcm94eRgEIAEoCBIZChFzZXJ2ZXNfbm9kZV9wb3J0cxgFIAEoCBIZChFzZXJ2ZXNfaG9zdF9wb3J0cxgGIAEoCBIZChFjYWxsc19hcGlfc2VydmljZRgHIAEoCBIWCg5sb2NhbF9hcGlfcG9ydBgIIAEoDRpQCgRQb3J0EhAKCHByb3RvY29sGAEgASgJEgwKBHBvcnQYAiABKA0SDwoHcHVycG9zZRgDIAEoCRIXCg9pc19oZWFsdGhfY2hlY2sYBCABKAgaMAoOVW5jaGVja2VkRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4AWIGcHJvdG8z",
+  );
 
 /**
  * The software in a cluster that the server must take into account.
@@ -47,6 +49,13 @@ export type ClusterSurveySpec = Message<"batuta.ClusterSurveySpec"> & {
    * @generated from field: map<string, string> unchecked = 4;
    */
   unchecked: { [key: string]: string };
+
+  /**
+   * Absent until it has been read.
+   *
+   * @generated from field: batuta.ClusterSurveySpec.Network network = 5;
+   */
+  network?: ClusterSurveySpec_Network | undefined;
 };
 
 /**
@@ -161,3 +170,108 @@ export enum ClusterSurveySpec_Tool_Kind {
 export const ClusterSurveySpec_Tool_KindSchema: GenEnum<ClusterSurveySpec_Tool_Kind> = /*@__PURE__*/
   enumDesc(file_batuta_survey, 0, 1, 0);
 
+/**
+ * What the pod network and Services need from the nodes.
+ *
+ * @generated from message batuta.ClusterSurveySpec.Network
+ */
+export type ClusterSurveySpec_Network = Message<"batuta.ClusterSurveySpec.Network"> & {
+  /**
+   * Flannel, Cilium or Calico. Empty for any other CNI, and without one.
+   *
+   * @generated from field: string cni = 1;
+   */
+  cni: string;
+
+  /**
+   * @generated from field: repeated batuta.ClusterSurveySpec.Network.Port ports = 2;
+   */
+  ports: ClusterSurveySpec_Network_Port[];
+
+  /**
+   * The DaemonSet kube-proxy exists.
+   *
+   * @generated from field: bool has_kube_proxy = 3;
+   */
+  hasKubeProxy: boolean;
+
+  /**
+   * @generated from field: bool replaces_kube_proxy = 4;
+   */
+  replacesKubeProxy: boolean;
+
+  /**
+   * The CNI serves these ports in eBPF, before Talos's firewall sees a packet.
+   *
+   * @generated from field: bool serves_node_ports = 5;
+   */
+  servesNodePorts: boolean;
+
+  /**
+   * @generated from field: bool serves_host_ports = 6;
+   */
+  servesHostPorts: boolean;
+
+  /**
+   * The CNI calls the Kubernetes API through the Service "kubernetes".
+   *
+   * @generated from field: bool calls_api_service = 7;
+   */
+  callsApiService: boolean;
+
+  /**
+   * The port on localhost at which the CNI calls the Kubernetes API, if it does.
+   *
+   * @generated from field: uint32 local_api_port = 8;
+   */
+  localApiPort: number;
+};
+
+/**
+ * Describes the message batuta.ClusterSurveySpec.Network.
+ * Use `create(ClusterSurveySpec_NetworkSchema)` to create a new message.
+ */
+export const ClusterSurveySpec_NetworkSchema: GenMessage<ClusterSurveySpec_Network> = /*@__PURE__*/
+  messageDesc(file_batuta_survey, 0, 2);
+
+/**
+ * Traffic that each node must accept from the others.
+ *
+ * @generated from message batuta.ClusterSurveySpec.Network.Port
+ */
+export type ClusterSurveySpec_Network_Port = Message<"batuta.ClusterSurveySpec.Network.Port"> & {
+  /**
+   * tcp or udp; or ipip or esp, which have no port.
+   *
+   * @generated from field: string protocol = 1;
+   */
+  protocol: string;
+
+  /**
+   * @generated from field: uint32 port = 2;
+   */
+  port: number;
+
+  /**
+   * For example "Cilium's VXLAN tunnel".
+   *
+   * @generated from field: string purpose = 3;
+   */
+  purpose: string;
+
+  /**
+   * Pods keep their network without it.
+   *
+   * @generated from field: bool is_health_check = 4;
+   */
+  isHealthCheck: boolean;
+};
+
+/**
+ * Describes the message batuta.ClusterSurveySpec.Network.Port.
+ * Use `create(ClusterSurveySpec_Network_PortSchema)` to create a new message.
+ */
+export const ClusterSurveySpec_Network_PortSchema: GenMessage<
+  ClusterSurveySpec_Network_Port
+> = /*@__PURE__*/
+  messageDesc(file_batuta_survey, 0, 2, 0);
