@@ -45,6 +45,7 @@ import { publishHostname, publishNetwork } from "../network/network.ts";
 import { afterTimeSync, synchronizeTime } from "../network/time.ts";
 import { runRealNode } from "../node/node.ts";
 import { requiredServices, setService, setStage } from "./status.ts";
+import { REAL_MS, scaled } from "./timing.ts";
 import { isRecentTalos } from "../versions.ts";
 import { provisionVolumes, publishSystemDisk } from "../resources/volumes.ts";
 import { untilAny } from "../signal.ts";
@@ -249,11 +250,18 @@ async function registerPeer(boot: Boot, cluster: ClusterWorld): Promise<void> {
     hasBooted: () => boot.stage === "running",
     admits: (source, port) => admits(documents(), source, port),
   };
+  let firstKubeletMs: number | undefined;
   const host: PodHost = {
     address: peer.address,
     documents,
     nodeName: () => boot.kubernetes.kubelet?.spec.nodeName,
     sandboxError: () => sandboxError(documents()),
+    // The CNI's configuration survives a boot, so the Node is Ready meanwhile.
+    isCniStarting: () => {
+      firstKubeletMs ??= boot.kubernetes.kubelet?.startedMs;
+      const ageMs = boot.core.clock.nowMs() - (firstKubeletMs ?? Infinity);
+      return !cluster.hasTalosCni && ageMs < scaled(boot, REAL_MS.cniDataPath);
+    },
     lacksCertificate: () => lacksServingCertificate(boot, cluster),
     pull: (image) => pullAgain(boot, image),
     connects: (address, port) =>

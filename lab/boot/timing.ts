@@ -39,6 +39,8 @@ export const REAL_MS = {
   diagnostic: 60_000,
   /** Between two attempts of a check of `talosctl health`. */
   healthCheckRetry: 5_000,
+  /** From the start of the kubelet until an agent such as Cilium's has loaded its data path. */
+  cniDataPath: 60_000,
   nodeLeaseRenewal: 10_000,
   /** How long a Node stays Ready after the last heartbeat of its kubelet. */
   nodeGrace: 50_000,

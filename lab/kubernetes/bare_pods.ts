@@ -154,7 +154,7 @@ export class BarePodTable {
   #warnings(pod: BarePod): Tree[] {
     const host = this.#hostOf(pod);
     if (pod.states === undefined) {
-      const message = host?.sandboxError();
+      const message = this.network.sandboxError(pod.object);
       return message ? [{ type: "Warning", reason: "FailedCreatePodSandBox", message }] : [];
     }
     return asTrees(valueAt(pod.object, "spec", "containers")).flatMap((container) => {
@@ -186,7 +186,7 @@ export class BarePodTable {
         ready: "running" in state && isConnected(host, container),
       };
     });
-    if (pod.states === undefined && host !== undefined && host.sandboxError() === undefined) {
+    if (pod.states === undefined && host !== undefined && !this.network.sandboxError(object)) {
       this.network.attach(uid, object);
       const states: Tree[] = pod.states = [];
       containers.forEach((each, at) => void start(host, each).then((state) => states[at] = state));

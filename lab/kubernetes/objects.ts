@@ -29,6 +29,7 @@ const KINDS: Readonly<Record<string, readonly string[]>> = {
   "/api/v1": ["ConfigMap", "Namespace", "PersistentVolume", "Secret", "Service", "ServiceAccount"],
   "/apis/apps/v1": ["DaemonSet", "Deployment"],
   "/apis/discovery.k8s.io/v1": ["EndpointSlice"],
+  "/apis/networking.k8s.io/v1": ["NetworkPolicy"],
   [`/apis/${RBAC}/v1`]: ["ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding"],
 };
 
@@ -55,7 +56,7 @@ export function apiGroups() {
 export function resourcesOf(base: string) {
   return (KINDS[base] ?? []).map((kind) => ({
     kind,
-    name: `${kind.toLowerCase()}s`,
+    name: `${kind.toLowerCase().replace(/y$/, "ie")}s`,
     singularName: kind.toLowerCase(),
     shortNames: SHORT_NAMES[kind],
     namespaced: !/^(?:Cluster|Namespace|PersistentVolume)/.test(kind),

@@ -31,6 +31,8 @@ export interface PodHost {
   nodeName(): string | undefined;
   documents(): Documents;
   sandboxError(): string | undefined;
+  /** The agent of the CNI is Ready, but has not loaded its data path yet. */
+  isCniStarting?(): boolean;
   /** The kubelet waits for its serving certificate, so the API server cannot reach it. */
   lacksCertificate?(): boolean;
   /** Asks the registry for an image, and returns the error, if any. */
@@ -49,6 +51,8 @@ export interface Sandbox {
 
 const TIMED_OUT = "Connection timed out";
 const [NO_ANSWER, NO_NAME] = ["Temporary failure in name resolution", "Name or service not known"];
+const NO_AGENT = "Failed to create pod sandbox: failed to setup network for sandbox: " +
+  "the CNI plugin cannot connect to its agent";
 const FLANNEL_PORT = 4789;
 
 /** The sandboxes of one cluster. */
@@ -60,6 +64,10 @@ export class PodNetwork {
   readonly isolated = new Set<string>();
   /** A fault for tests: the logs of the pods on these nodes are empty. */
   readonly hidesLogs = new Set<string>();
+  /** A fault for tests: the CNI's agents on these nodes are Ready, but start no new pod yet. */
+  readonly startingAgents = new Set<string>();
+  /** A fault for tests: nothing serves Services to the host network of these nodes. */
+  readonly withoutServiceProxy = new Set<string>();
   /** The configurations under which the bridge plugin has turned IP forwarding on again. */
   readonly #forwarding = new WeakSet<Documents>();
   /** Talos never updates the manifests of kube-proxy and CoreDNS. */
@@ -72,16 +80,22 @@ export class PodNetwork {
     return this.hosts.values().find((host) => host.nodeName() === valueAt(pod, "spec", "nodeName"));
   }
 
+  /** Why a pod gets no sandbox on its node now. */
+  sandboxError(pod: Tree): string | undefined {
+    const host = this.hostOf(pod);
+    const isStarting = host?.isCniStarting?.() || this.startingAgents.has(host?.nodeName() ?? "");
+    return isStarting && !isOnHost(pod) ? NO_AGENT : host?.sandboxError();
+  }
+
   /** Connects a pod, unless its node is down. */
   attach(uid: string, pod: Tree): Sandbox | undefined {
     const host = this.hostOf(pod);
     if (host === undefined) return undefined;
     const [documents, count] = [host.documents(), this.#count++];
-    const isOnHost = valueAt(pod, "spec", "hostNetwork") === true;
-    if (!isOnHost) this.#forwarding.add(documents);
+    if (!isOnHost(pod)) this.#forwarding.add(documents);
     this.#ofManifests ??= documents;
     if (!this.#ofBoot.has(host)) this.#ofBoot.set(host, documents);
-    const address = isOnHost ? host.address : `10.244.${count >> 7 & 255}.${2 + count % 128}`;
+    const address = isOnHost(pod) ? host.address : `10.244.${count >> 7 & 255}.${2 + count % 128}`;
     return this.sandboxes.set(uid, { host, address, pod, documents }).get(uid);
   }
 
@@ -133,8 +147,9 @@ export class PodNetwork {
       : undefined;
   }
 
-  /** Whether a pod's packets get beyond its node's bridge. */
-  #leaves({ host }: Sandbox): boolean {
+  /** Whether a pod's packets get beyond its node's bridge, or from the host network to a Service. */
+  #leaves({ host, pod }: Sandbox): boolean {
+    if (isOnHost(pod)) return !this.withoutServiceProxy.has(host.nodeName() ?? "");
     const documents = host.documents();
     return this.hosts.has(host) && !this.isolated.has(host.nodeName() ?? "") &&
       (!isOff(documents, "net.ipv4.ip_forward") || this.#forwarding.has(documents));
@@ -186,6 +201,10 @@ function find(documents: Documents, ...paths: readonly string[]): unknown {
   return paths.flatMap((path) =>
     documents.map(({ kind, value }) => valueAt({ ...value, [kind]: value }, ...path.split(" ")))
   ).find((value) => value !== undefined);
+}
+
+function isOnHost(pod: Tree): boolean {
+  return valueAt(pod, "spec", "hostNetwork") === true;
 }
 
 function isOff(documents: Documents, sysctl: string): boolean {

@@ -3,6 +3,7 @@
 /** The namespaces of one real node during one boot, and the state that is kept in them. @module */
 
 import { formatError } from "../../lib/base/errors.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
 import type { Boot } from "../boot/boot.ts";
 import { setControllerError } from "../kubernetes/controllers.ts";
 import {
@@ -70,7 +71,7 @@ ip link set "$2" master switch up
 `;
 
 const START = `
-directory=$1 address=$2 uuid=$3 boot=$4 version=$5
+directory=$1 address=$2 uuid=$3 boot=$4 version=$5 minor=$6
 mount -t proc proc /proc
 mount --bind "$directory/var" /var
 for disk in "$directory"/../*/var; do umount -l "$disk" 2>/dev/null || :; done
@@ -79,6 +80,8 @@ mkdir -p /var/lib /var/log /run/etc/ssl/certs /run/etc/cni/net.d /run/etc/kubern
 ln -sfn /run /var/run
 cp -r /etc/alternatives /etc/passwd /etc/group /run/etc
 mount --bind /run/etc /etc
+# Before Talos 1.14, the CNI's configuration survives a boot, so the Node is Ready before its agent.
+if [ "$minor" -lt 14 ]; then mkdir -p /var/etc-cni/net.d; mount --bind /var/etc-cni /etc/cni; fi
 cp "$directory/../ca.crt" /etc/ssl/certs/ca-certificates.crt
 echo "PRETTY_NAME=\\"Talos ($version)\\"" >/etc/os-release
 # Without DMI, the kubelet reports the machine ID as the system UUID.
@@ -118,7 +121,16 @@ export async function startHost(boot: Boot, site: Site): Promise<Host> {
     ]),
   );
   await runScript(site.namespaces, PLUG_IN, pid, address, mac);
-  await runScript(namespaces, START, directory, address, uuid, boot.id, boot.version);
+  await runScript(
+    namespaces,
+    START,
+    directory,
+    address,
+    uuid,
+    boot.id,
+    boot.version,
+    String(talosMinor(boot.version)),
+  );
   await writeEnterScript(namespaces, directory);
   const apply = async (item: HostItem): Promise<() => Promise<unknown>> => {
     if ("program" in item) {

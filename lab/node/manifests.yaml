@@ -93,7 +93,8 @@ roleRef:
 subjects: [{ kind: ServiceAccount, name: flannel, namespace: kube-system }]
 ---
 # Flannel has no package. Like Flannel, this script watches the Nodes and routes their pod subnets
-# over VXLAN, reads the CA once, and exits if it cannot reach the API at its start.
+# over VXLAN, reads the CA once, and exits if it cannot reach the API at its start. After a boot,
+# no pod starts until it has written a file to /run/flannel.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata: { name: kube-flannel, namespace: kube-system, labels: { k8s-app: flannel, tier: node } }
@@ -108,12 +109,15 @@ spec:
       tolerations: [{ operator: Exists }]
       volumes:
         - { name: cni, hostPath: { path: /etc/cni/net.d } }
+        - { name: run, hostPath: { path: /run/flannel, type: DirectoryOrCreate } }
       containers:
         - name: kube-flannel
           env: [{ name: NODE_NAME, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }]
           resources: { requests: { cpu: 100m, memory: 50Mi } }
           securityContext: { capabilities: { add: [NET_ADMIN] } }
-          volumeMounts: [{ name: cni, mountPath: /etc/cni/net.d }]
+          volumeMounts:
+            - { name: cni, mountPath: /etc/cni/net.d }
+            - { name: run, mountPath: /run/flannel }
           image: ghcr.io/siderolabs/flannel:0.28.8
           command: [sh, -ec]
           args:
@@ -140,7 +144,9 @@ spec:
                   ip saddr __podSubnet__ ip daddr != __podSubnet__ masquerade; }; }'
                 echo '{"cniVersion": "1.0.0", "name": "cbr0", "plugins": [{"type": "bridge",
                   "mtu": '$mtu', "isDefaultGateway": true, "hairpinMode": true,
-                  "ipam": {"type": "host-local", "subnet": "'$own'"}}]}' >/etc/cni/net.d/new
+                  "ipam": {"type": "host-local", "subnet": "'$own'",
+                  "resolvConf": "/run/flannel/started"}}]}' >/etc/cni/net.d/new
+                : >/run/flannel/started
                 mv /etc/cni/net.d/new /etc/cni/net.d/10-flannel.conflist
                 set +e
                 while :; do nodes --watch; sleep 3; done | while read subnet address rest; do
