@@ -72,7 +72,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
   "controllers/config/": [[LOOSE], ["install/"], ["image/"], ["generate/", "maintenance/"]],
   // No loose files: every file at the top is named.
   "controllers/safety/": [
-    ["timers.ts", "risk_decision.ts", "presets/"],
+    ["timers.ts", "risk_decision.ts", "presets/", "network/"],
     ["evidence/"],
     ["guards/", "survey/"],
     ["etcd/", "config_risk/"],

@@ -13,7 +13,16 @@ import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
 import { assertSuccess, failureOf } from "./api_errors.ts";
 import type { CallOptions, KubernetesCaller } from "./caller.ts";
 import type { Exec } from "./exec.ts";
-import { asText, asTree, asTrees, PROBE_LABELS, readPod, type Tree, valueAt } from "./objects.ts";
+import {
+  asText,
+  asTree,
+  asTrees,
+  PROBE_LABELS,
+  PROBE_PORT,
+  readPod,
+  type Tree,
+  valueAt,
+} from "./objects.ts";
 import {
   ANNOTATION_RUN,
   type Call,
@@ -32,7 +41,6 @@ import {
   type Attempt,
   clientCommand,
   IDLE_COMMAND,
-  PROBE_PORT,
   readErrors,
   serverCommand,
 } from "./probe_program.ts";
@@ -70,6 +78,8 @@ export interface NetworkObjects {
   readonly image: string;
   /** An object with the same name from another run is replaced. */
   readonly mark: string;
+  /** A pod for which the CNI creates no sandbox is pending, and not failed. */
+  readonly awaitsCni?: boolean;
   readonly pods: readonly NetworkPod[];
   readonly services: readonly NetworkServiceSpec[];
 }
@@ -257,7 +267,9 @@ async function syncPod(call: Call, wanted: NetworkPod, place: Place): Promise<En
     const { node, isTerminating } = readPod(stored);
     const isUsable = [run.mark, wanted.earlierMark].includes(markOf(stored)) &&
       node === wanted.node && !isTerminating && !hasExpired(stored);
-    const endpoint = isUsable ? await readEndpoint(call, stored) : undefined;
+    const endpoint = isUsable
+      ? await readEndpoint(call, stored, run.awaitsCni && !wanted.isOnHost)
+      : undefined;
     if (endpoint !== undefined && endpoint.kind !== "failed") return endpoint;
     await deleteObject(call, "pods", name);
     // A reboot ends the pods of an earlier run, which is no failure.
@@ -267,10 +279,10 @@ async function syncPod(call: Call, wanted: NetworkPod, place: Place): Promise<En
   return { kind: "pending", message: "the probe pod has not started" };
 }
 
-async function readEndpoint(call: Call, pod: Tree): Promise<Endpoint> {
+async function readEndpoint(call: Call, pod: Tree, awaitsCni = false): Promise<Endpoint> {
   const { phase, podIP, podIPs, message: cause } = asTree(pod.status);
-  const [{ kind, message = "" } = {}] = await readResults(call, pod, [{}]);
-  if (kind === "failed" || phase === "Failed") {
+  const [{ kind, message = "", lacksSandbox = false } = {}] = await readResults(call, pod, [{}]);
+  if (kind === "failed" && !(lacksSandbox && awaitsCni) || phase === "Failed") {
     return { kind: "failed", message: asText(cause) || message };
   }
   return kind === "passed" && asText(podIP) !== ""

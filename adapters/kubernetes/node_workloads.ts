@@ -37,6 +37,8 @@ export interface NodePod {
   readonly crashedMs: number;
   /** Why the pod or one of its containers does not run, such as `OutOfcpu` or `CrashLoopBackOff`. */
   readonly reason: string;
+  /** The first container that has crashed or cannot start, with the cause; absent if there is none. */
+  readonly failingContainer?: string | undefined;
   /** The reason is that of the whole pod, and not the exit of a container. */
   readonly isEndedByKubelet: boolean;
   /** The kubelet rejected it for lack of a resource, of which the node has more by now. */
@@ -199,11 +201,27 @@ function readNodePod(pod: Tree, allocatable: Tree, topology: readonly string[]):
     reason:
       reasons.map(asText).find((each) => each !== "Completed" && /^[\w./-]{1,80}$/.test(each)) ??
         "",
+    failingContainer: containers.map(describeFailing).find(Boolean),
     isEndedByKubelet: Boolean(status.reason),
     hasCapacityGrown: hasCapacityGrown(asText(status.message), allocatable),
     restarts: containers.reduce((sum, { restartCount }) => sum + (Number(restartCount) || 0), 0),
     unstableUntilMs: Math.max(0, ...containers.map(unstableUntilMs)),
   };
+}
+
+/** The text stays the same while a container alternates between running and its back-off. */
+function describeFailing({ name, ready, state, lastState }: Tree): string | undefined {
+  if (ready === true) return undefined;
+  const { exitCode = 0, reason } = asTree(
+    valueAt(state, "terminated") ?? valueAt(lastState, "terminated"),
+  );
+  const waiting = asText(valueAt(state, "waiting", "reason"));
+  if (/Image/.test(waiting)) return `container ${name} cannot pull its image`;
+  // "Unknown" is the end of a container in a reboot.
+  if (exitCode !== 0 && reason !== "Unknown") {
+    return `container ${name} exits with code ${exitCode}`;
+  }
+  return waiting.endsWith("Error") ? `container ${name} has the state ${waiting}` : undefined;
 }
 
 function selectedLabelsOf({ selectors }: PlacementPod): string[] {

@@ -54,6 +54,9 @@ export interface KubernetesPod {
 /** The labels of the pods and Services with which the server tests nodes. */
 export const PROBE_LABELS = { "app.kubernetes.io/name": "batuta-probe" } as const;
 
+/** The port of every probe pod. */
+export const PROBE_PORT = 8080;
+
 /** Whether the server has created a pod to test a node. */
 export function isProbePod(
   { namespace, labels }: Pick<KubernetesPod, "namespace" | "labels">,

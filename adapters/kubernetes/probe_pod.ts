@@ -48,6 +48,8 @@ export interface ContainerResult {
   readonly kind: "pending" | "started" | "passed" | "failed" | "unconnected";
   /** The whole text of the kubelet, which may be long. */
   readonly message: string;
+  /** The failure is that of the sandbox, which the kubelet keeps trying to create. */
+  readonly lacksSandbox?: true;
 }
 
 /** The Kubernetes calls for probe pods. */
@@ -179,5 +181,8 @@ function withCause(
   const cause = asText(event?.message) ||
     (isPending ? asText(valueAt(pod, "status", "message")) : "");
   const message = cause.replace(/^Readiness probe failed: /, "");
-  return cause === "" ? result : { kind: isPending ? "failed" : "unconnected", message };
+  if (cause === "") return result;
+  return isPending
+    ? { kind: "failed", message, ...event && { lacksSandbox: true } }
+    : { kind: "unconnected", message };
 }

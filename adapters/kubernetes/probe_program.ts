@@ -7,6 +7,8 @@
  * @module
  */
 
+import { PROBE_PORT } from "./objects.ts";
+
 /** One thing that a pod tries. */
 export interface Attempt {
   /**
@@ -35,9 +37,6 @@ export interface Attempt {
   /** A percent-encoded path, and the expected status; 0 stands for any from 200 to 399. */
   readonly request?: { readonly path: string; readonly status: number };
 }
-
-/** The port of every probe pod. */
-export const PROBE_PORT = 8080;
 
 /** A NodePort exposes this program, so it limits the number and the duration of connections. */
 const SERVER = String.raw`BEGIN { $| = 1; print "started\n" }

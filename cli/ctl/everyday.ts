@@ -42,6 +42,7 @@ Cilium instead of Flannel (MTU is that of your network):
   helm template cilium cilium --repo https://helm.cilium.io --namespace kube-system \\
     --version 1.19.6 --set rollOutCiliumPods=true,operator.rollOutPods=true \\
     --set MTU=1500,ipam.mode=kubernetes,hubble.tls.auto.method=cronJob \\
+    --set kubeProxyReplacement=true,k8sServiceHost=localhost,k8sServicePort=7445 \\
     --set cgroup.autoMount.enabled=false,cgroup.hostRoot=/sys/fs/cgroup \\
     --set 'securityContext.capabilities.cleanCiliumState={NET_ADMIN,SYS_ADMIN,SYS_RESOURCE}' \\
     --set 'securityContext.capabilities.ciliumAgent={CHOWN,KILL,NET_ADMIN,NET_RAW,IPC_LOCK,SYS_ADMIN,SYS_RESOURCE,DAC_OVERRIDE,FOWNER,SETGID,SETUID}' \\

@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Stores the survey of each cluster, for automatic presets and for `doctor`. @module */
+/** Stores the survey of each cluster, for automatic presets, the risks of its network and for `doctor`. @module */
 
 import { type ListCalls, listerOf } from "../../adapters/kubernetes/collections.ts";
 import type { Clock } from "../../lib/base/clock.ts";
 import { type Controller, defineController } from "../../lib/cosi/controller.ts";
-import { narrowed, one, quiet } from "../../lib/cosi/inputs.ts";
+import { narrowed, narrowedMany, one, quiet, unread } from "../../lib/cosi/inputs.ts";
 import type { Plan } from "../../lib/cosi/plan.ts";
 import { ClusterSurveySpec_Tool_Kind as ToolKind } from "../../proto/gen/batuta/survey_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { LoadBalancerStatus } from "../../resources/cluster/cluster_endpoint.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { KubernetesManifestGroupStatus } from "../../resources/kubernetes/manifests.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterSurvey } from "../../resources/risk/cluster_survey.ts";
 import { type Survey, surveyCluster } from "../safety/survey/survey.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../shared/kubernetes_target.ts";
@@ -39,6 +42,15 @@ export function clusterSurveyController({ kubernetes, clock }: {
       ...KUBERNETES_TARGET_INPUTS,
       current: quiet(one(ClusterSurvey)),
       balancer: narrowed(LoadBalancerStatus, (status) => status?.healthy === true),
+      // A CNI arrives with a manifest group, or else before the nodes become ready.
+      manifests: unread(narrowedMany(
+        KubernetesManifestGroupStatus,
+        LABEL_CLUSTER,
+        (spec) =>
+          spec?.objects.every(({ state }) => state === "applied") && spec.syncedMs > 0 &&
+          spec.sha256,
+      )),
+      status: unread(narrowed(ClusterStatus, (spec) => spec?.ready)),
     },
     output: ClusterSurvey,
     keepsPrimary: false,

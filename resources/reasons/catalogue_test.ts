@@ -75,7 +75,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     GitRiskNotAcknowledged GitSourceSuspended GitUpgradeIncomplete GitUpgradeStopped ManifestDataLoss SecretNotFound
     InstallationIncomplete InstallationNeedsReboot ConfigReturnsAfterReset InstallerPullFailed InvalidConfig InvalidConfigPatch JoinTokenInvalid JoinTokenNoLongerValid
     KubernetesUpgradeFailed WorkerPortUnavailable LoadBalancerPortsExhausted MachineCredentialsMismatch
-    ChangeUntested CniChangeFailed CNIMissing
+    ChangeUntested CniChangeFailed CNIMissing CNIFailing NetworkMisconfigured
     MachineCopied MachineReturned
     MachineNotUpgraded MachineRevoked MachineSetConfigErrors MachineUnhealthy ManifestsFailed
     NoControlPlane NoInstallDisk NodeTokenMismatch ParentNotFound ProviderDoesNotOwnMachine

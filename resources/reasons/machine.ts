@@ -88,6 +88,16 @@ export const MachineReason = defineReasons({
       "CLUSTER --cni FILE`, or delete the config patch that turns Flannel off.",
     ],
   },
+  CNIFailing: {
+    severity: "actionRequired",
+    message: (fault: string) => `the CNI (network plugin) does not start: ${fault}`,
+    description: "The kubelet reports that it has no network plugin, and a container of the " +
+      "CNI's pod on the node crashes or cannot start.",
+    remedies: [
+      "Read the container's log with `kubectl logs`, and correct the CNI's manifests with " +
+      "`batuta ctl cluster set CLUSTER --cni FILE`.",
+    ],
+  },
   ChangePending: {
     severity: "progress",
     isSummary: true,

@@ -57,6 +57,11 @@ export const RiskReason = defineReasons({
     "Allow the ports from the server's tunnel address with a NetworkRuleConfig.",
     Fitted.undoWaitingConfig,
   ),
+  NetworkMisconfigured: risk(
+    "The settings of the CNI would not fit kube-proxy, KubePrism or the firewall, so Services or the CNI itself would stop, or NodePorts would open.",
+    "Correct the CNI's manifests or the config patch.",
+    Fitted.undoWaitingConfig,
+  ),
   ImmutableSettingChanged: risk(
     "The change replaces a setting on which a running cluster depends, such as its service subnet.",
     "Restore the previous value.",
@@ -206,7 +211,7 @@ export const RiskReason = defineReasons({
     "Add the objects again, or move them to another group.",
   ),
   ChangeUntested: risk(
-    "No probe pod can test the change, for example because an admission policy refuses the pods.",
+    "No probe pod can test the change, for example because an admission policy refuses the pods, or a network policy denies their traffic.",
     { description: "Undo the change.", loss: { loss: "change", loses: "that change" } },
     approve("Approve the risk. If you remove the cause first, the next machine is tested."),
   ),

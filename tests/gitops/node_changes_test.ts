@@ -117,10 +117,10 @@ async function renameWorker(site: Site): Promise<void> {
 
 async function disableProxy(site: Site): Promise<void> {
   const data = "cluster: {proxy: {disabled: true}}";
-  const { out, errors } = await site.ctl(
-    `patch create proxy -c ${CLUSTER} --machine ${site.plane.uuid} -f - --yes`,
-    data,
-  );
+  const create = `patch create proxy -c ${CLUSTER} --machine ${site.plane.uuid} -f - --yes`;
+  const refusal = Object.values(await site.ctl(create, data)).join();
+  match(refusal, /Flannel does not replace it/);
+  const { out, errors } = await site.ctl(`${create} ${/--accept-risk [\w-]+/.exec(refusal)}`, data);
   match(out + errors, /DaemonSet kube-proxy keeps running/);
   const isReported = () =>
     listResources(site.server.state, ControllerWait).some(({ spec }) =>

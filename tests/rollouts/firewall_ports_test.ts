@@ -3,7 +3,7 @@
 
 // The risks of a firewall for the ports of workloads, and the probes that an acknowledgement drops.
 
-import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import type { Tree } from "../../adapters/kubernetes/objects.ts";
 import { listWorkloadPorts } from "../../adapters/kubernetes/workload_ports.ts";
@@ -12,8 +12,7 @@ import { firewallOf } from "../../controllers/safety/config_risk/firewall.ts";
 import { firewallChangeOf } from "../../controllers/safety/config_risk/firewall_change.ts";
 import { findPortHold } from "../../controllers/safety/config_risk/port_hold.ts";
 import { planClusterRiskStatus } from "../../controllers/safety/risk/cluster_risk_status.ts";
-import { readDeclaredPorts } from "../../controllers/safety/risk/declared_ports.ts";
-import { findPortRisks } from "../../controllers/safety/risk/restricted_ports.ts";
+import { checkPorts } from "../../controllers/safety/risk/restricted_ports.ts";
 import { fakeResource } from "../../lib/cosi/testing.ts";
 import { ProbeSchema } from "../../proto/gen/batuta/verification_pb.ts";
 import { ClusterRiskStatus } from "../../resources/risk/risk.ts";
@@ -54,15 +53,20 @@ function parse(documents: readonly string[]) {
 }
 
 /** Checks a change of the node "a". */
-async function check(before: string[], after: string[], { pods = PODS, ipv6 = "fe80::1/64" } = {}) {
+async function check(
+  before: string[],
+  after: string[],
+  { pods = PODS, ipv6 = "fe80::1/64", configmaps = [] as Tree[], services = SERVICES } = {},
+) {
   const change = firewallChangeOf(parse(before), parse(after));
   const node = { machine: "a", node: "a", addresses: ["10.5.0.1/24", ipv6] };
   const changes = change ? [{ ...change, ...node }] : [];
-  const declared = await readDeclaredPorts((path) =>
-    Promise.resolve(path.endsWith("pods") ? pods : SERVICES)
+  const objects: Record<string, Tree[]> = { pods, services, configmaps };
+  const { risks, bypass } = await checkPorts(
+    changes,
+    (path) => Promise.resolve(objects[path.replace(/^.*\/|\?.*/g, "")] ?? []),
   );
-  const risks = findPortRisks(changes, declared);
-  return { changes, risks, messages: risks.map(({ risk }) => risk.reason.message) };
+  return { changes, risks, bypass, messages: risks.map(({ risk }) => risk.reason.message) };
 }
 
 Deno.test("default deny names each declared port of the node, TCP and UDP", async () => {
@@ -100,6 +104,38 @@ Deno.test("a port is named exactly if it loses a source", async () => {
     1,
   );
   deepStrictEqual((await check([BLOCK], [BLOCK, wide])).changes, []);
+});
+
+Deno.test("a port that Cilium forwards in eBPF is never called closed", async () => {
+  const cilium = (isOn: boolean) => ({
+    configmaps: [{
+      metadata: { name: "cilium-config" },
+      data: { "kube-proxy-replacement": String(isOn) },
+    }],
+  });
+  const { messages, bypass = "" } = await check([], [BLOCK], cilium(true));
+  deepStrictEqual(messages.join().match(/\d+\/\w+/g), ["443/tcp", "443/udp", "8404/tcp"]);
+  deepStrictEqual(bypass.match(/\d+\/\w+/g), ["53/udp", "9100/tcp", "30080/tcp"]);
+  const nodePorts = [rule("30000-32767", "192.0.2.7/32")];
+  const unused = await check([], nodePorts, { ...cilium(true), services: [] });
+  match(unused.bypass ?? "", /no effect on NodePorts: Cilium/);
+  strictEqual((await check([], [rule("443", "192.0.2.7/32")], cilium(true))).bypass, undefined);
+  const withProxy = await check([], nodePorts, cilium(false));
+  deepStrictEqual([withProxy.risks.length, withProxy.bypass], [1, undefined]);
+});
+
+Deno.test("a health port that is probed on loopback has no clients to lose", async () => {
+  const countRisks = async (name: string, host?: string): Promise<number> => {
+    const container = {
+      ports: [{ name, containerPort: 9879 }],
+      livenessProbe: { httpGet: { host, port: name } },
+    };
+    const pods = [podOf("agent", "a", { spec: { hostNetwork: true }, container })];
+    return (await check([], [BLOCK], { pods, services: [] })).risks.length;
+  };
+  strictEqual(await countRisks("health", "127.0.0.1"), 0);
+  strictEqual(await countRisks("health"), 1);
+  strictEqual(await countRisks("http", "127.0.0.1"), 1);
 });
 
 async function startRollout(firewall: string[]) {

@@ -5,7 +5,7 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { CodedError } from "../../lib/base/errors.ts";
-import { listNetworkProbes } from "../../controllers/safety/probes/network_tests.ts";
+import { listCniProbes, listNetworkProbes } from "../../controllers/safety/probes/network_tests.ts";
 import {
   describeFailure,
   describeOpen,
@@ -34,7 +34,7 @@ const DEAD_RESOLVER = "ResolverConfig, nameservers: [{address: 203.0.113.200}]";
 const { signal } = new AbortController();
 
 /** Node "a" is tested, and "b" and "c" are its peers. */
-async function startCluster(refusal?: string, hasBaseline = true) {
+async function startCluster(refusal?: string, hasBaseline = true, list = listNetworkProbes) {
   const pods = Object.assign(new BarePodTable(), { refusal });
   const parse = (fields: string[]) =>
     [...fields, ...BASE].flatMap((each) => parseDocuments(`{apiVersion: v1alpha1, kind: ${each}}`));
@@ -78,7 +78,7 @@ async function startCluster(refusal?: string, hasBaseline = true) {
     isDrained: false,
   };
   const runner = createProbeRunner(ports, "test");
-  let probes = await listNetworkProbes(ports, subject, signal);
+  let probes = await list(ports, subject, signal);
   const run = async (kind: ProbeAction["kind"], seconds = 30): Promise<Probe[]> => {
     for (const endMs = world.nowMs + seconds * 1_000; world.nowMs < endMs; world.nowMs += 5_000) {
       probes = await runner.run({ kind, probes, run: String(world.changes) }, subject, signal);
@@ -151,6 +151,48 @@ Deno.test("pods that a reboot has ended fail no probe, unless their status stays
   );
   pods.hasStaleStatuses = false;
   deepStrictEqual((await run("result")).filter((each) => isOpen(each) || isUntested(each)), []);
+});
+
+Deno.test("a CNI that is slow after a boot is a wait, and a failure only after two minutes", async () => {
+  for (const recovers of [true, false]) {
+    const { pods, run } = await startCluster();
+    const host = pods.network.hostOf({ spec: { nodeName: "a" } });
+    ok(host);
+    let isStarting = true;
+    pods.hosts.delete(host);
+    pods.hosts.add({ ...host, isCniStarting: () => isStarting });
+    strictEqual(describeOpen(await run("result", 110)), "the probes are running");
+    isStarting = !recovers;
+    const probes = await run("result", 60);
+    if (recovers) deepStrictEqual(probes.filter((each) => isOpen(each) || isUntested(each)), []);
+    else match(describeFailure(probes), /does not start on the pod network: .*its agent/);
+  }
+});
+
+Deno.test("after a change of the CNI, nothing passes before each probed node has started a pod", async () => {
+  for (const slow of ["a", "c"]) {
+    const { pods: { network }, run } = await startCluster(undefined, true, listCniProbes);
+    // The earlier data path works until the new agent has loaded its own, which serves no Services.
+    network.startingAgents.add(slow);
+    ok((await run("result", 60)).every(isOpen));
+    network.startingAgents.clear();
+    network.withoutServiceProxy.add("a");
+    match(describeFailure(await run("result")), /host network cannot reach the Service/);
+    network.withoutServiceProxy.clear();
+    deepStrictEqual((await run("result")).filter((each) => isOpen(each) || isUntested(each)), []);
+  }
+});
+
+Deno.test("a change of the CNI fails if another node starts no pod", async () => {
+  const { pods, run } = await startCluster(undefined, true, listCniProbes);
+  pods.network.startingAgents.add("c");
+  match(describeFailure(await run("result", 150)), /a pod does not start on c: .*its agent/);
+});
+
+Deno.test("pods that cannot reach each other before a change point to the network policy", async () => {
+  const { pods, run } = await startCluster(undefined, false);
+  pods.network.isolated.add("a");
+  match(findUntested(await run("baseline"))?.message ?? "", /rollout-rules.md#network-policies/);
 });
 
 Deno.test("a refused pod is untested, before the change and after it", async () => {

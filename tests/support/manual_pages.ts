@@ -73,7 +73,7 @@ export function isOutput({ mark }: Block): boolean {
 
 /** Whether a block contains resources for `batuta ctl apply`. */
 export function hasResources({ language, text }: Block): boolean {
-  return language === "yaml" && /^metadata:/m.test(text);
+  return language === "yaml" && /^metadata:/m.test(text) && !/^apiVersion:/m.test(text);
 }
 
 /** Splits a shell script into simple commands, without comments, redirections and quotes. */

@@ -44,8 +44,12 @@ import {
 import { listUntestedWarnings } from "../../../talos/config/effects/warnings.ts";
 import { applyPatches } from "../../../talos/config/patch/patch.ts";
 import { firewallChangeOf } from "../../../controllers/safety/config_risk/firewall_change.ts";
-import { readDeclaredPorts } from "../../../controllers/safety/risk/declared_ports.ts";
-import { findPortRisks } from "../../../controllers/safety/risk/restricted_ports.ts";
+import { type Network, readNetwork } from "../../../controllers/safety/network/description.ts";
+import {
+  UNCHECKED_FIREWALL,
+  UNKNOWN_CNI,
+} from "../../../controllers/safety/config_risk/network_rules.ts";
+import { checkPorts } from "../../../controllers/safety/risk/restricted_ports.ts";
 import { readPlacementWithStrategies } from "../../../controllers/safety/evidence/shared_placement.ts";
 
 /** A node with the configuration that it would get. */
@@ -117,7 +121,11 @@ function findShared({ before, after }: Summarized, others: readonly Summarized[]
   );
 }
 
-function findRisks(node: Summarized, all: readonly Summarized[]): Risk[] {
+function findRisks(
+  node: Summarized,
+  all: readonly Summarized[],
+  network: Network | undefined,
+): Risk[] {
   const { before, after, nodename, domainname, addresses, links } = node;
   const others = all.filter((other) => other !== node);
   const name = nodeNameOf(after.naming);
@@ -135,6 +143,7 @@ function findRisks(node: Summarized, all: readonly Summarized[]): Risk[] {
         isControlPlane: other.role === "controlplane",
         addresses: other.addresses.map(ipOf),
       })),
+      network,
       node: { name: nodename, domain: domainname, addresses },
       takenName: isNew && isTaken ? name : undefined,
       shared: findShared(node, others),
@@ -208,7 +217,7 @@ async function checkPlacement(
   }));
 }
 
-async function checkPorts(
+async function checkFirewalls(
   nodes: readonly Summarized[],
   { list }: LiveCluster,
 ): Promise<CheckLine[]> {
@@ -217,8 +226,14 @@ async function checkPorts(
     return change ? { ...change, machine: name, node: nodename, addresses } : [];
   });
   if (changes.length === 0) return [];
-  return findPortRisks(changes, await readDeclaredPorts(list))
-    .map(({ risk, machines }) => ({ ...lineOfRisk(risk), nodes: machines }));
+  const { risks, bypass, cni } = await checkPorts(changes, list);
+  const isUnchecked = cni === "" &&
+    nodes.every(({ before }) => before.flannelPort === undefined || !before.isControlPlane);
+  return [
+    ...risks.map(({ risk, machines }) => ({ ...lineOfRisk(risk), nodes: machines })),
+    ...bypass ? linesOf("warning", "FirewallBypassed", bypass) : [],
+    ...isUnchecked ? [notChecked(UNCHECKED_FIREWALL, UNKNOWN_CNI)] : [],
+  ];
 }
 
 export async function reportPatches(
@@ -230,15 +245,23 @@ export async function reportPatches(
     before: summaryOfText(node.config),
     after: summaryOfText(node.wanted),
   }));
+  let network: Network | undefined;
+  const unread = await attemptCheck("the CNI's settings", async () => {
+    if (all.some(({ wanted, config }) => wanted !== config)) {
+      network = await readNetwork(cluster.list);
+    }
+    return [];
+  });
   return [
+    ...unread,
     ...onEachNode(all.filter(({ errors }) => errors.length === 0), (node) => {
       if (node.wanted === node.config) {
         return linesOf("info", "NoChange", "the patches change nothing");
       }
-      const risks = findRisks(node, all);
+      const risks = findRisks(node, all, network);
       return [...risks.map(lineOfRisk), ...checkIdentity(node), ...describeEffect(node, risks)];
     }),
     ...await attemptCheck("whether the workloads still fit", () => checkPlacement(all, cluster)),
-    ...await attemptCheck("which ports the firewall restricts", () => checkPorts(all, cluster)),
+    ...await attemptCheck("which ports the firewall restricts", () => checkFirewalls(all, cluster)),
   ];
 }

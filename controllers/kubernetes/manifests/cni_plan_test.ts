@@ -121,6 +121,7 @@ Deno.test("the probes wait for the DaemonSets, and one that stalls is a failure"
     ].map(codeOf),
     [...Array(4).fill("CniChangeInTest"), "CniChangeFailed"],
   );
+  codeOf({ ...agent(8, 1, 750_000), outdatedOn: "a probed node" });
   deepStrictEqual(actions, ["list", "baseline"]);
   codeOf(agent(8, 1, 800_000));
   deepStrictEqual(stored(), undefined);

@@ -31,12 +31,7 @@ import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
-import {
-  changesCni,
-  CNI_SOURCES,
-  findCniReplacement,
-  findUntestedCni,
-} from "../../safety/risk/cni.ts";
+import { changesCni, CNI_SOURCES, findCniRisks, findUntestedCni } from "../../safety/risk/cni.ts";
 import { findPruning } from "../../safety/risk/pruning.ts";
 import { ACCEPTANCE, findRiskHold, type Risk } from "../../safety/risk_decision.ts";
 import { findWriteBlocker } from "../write_blocker.ts";
@@ -99,7 +94,7 @@ export function manifestGroupStatusController(
         target: await findKubernetesTarget(group.metadata.labels[LABEL_CLUSTER] ?? "", reader),
         risks: [
           ...findPruning(group, current, groups, ports.manifestText).risks,
-          ...await findCniReplacement(group, current, ports.manifestText, reader),
+          ...await findCniRisks(group, current, ports.manifestText, reader),
           ...isCniChange ? findUntestedCni(group, cniTest?.spec) : [],
         ],
         lacksBaseline: isCniChange &&

@@ -35,6 +35,7 @@ import {
   WATCHED_MS,
 } from "./gate.ts";
 import { flannelPortOf } from "../../safety/config_risk/fields.ts";
+import { CNI_WORKLOADS } from "../../safety/risk/cni.ts";
 import { TARGET } from "../../shared/talos_target.ts";
 import { type LogPorts, readExcerpt } from "../../safety/evidence/component_log.ts";
 import { componentOfCheck } from "../../safety/evidence/crash_loops.ts";
@@ -75,12 +76,18 @@ export function diagnose(
   const known = findings.filter(({ isInconclusive }) => !isInconclusive);
   if (known.length === 0) return undefined;
   const workloads = typeof evidence.node === "object" ? evidence.node.workloads : undefined;
-  const isMissing = isFlannelOff && lacksNetwork(evidence, findings) &&
-    typeof workloads === "object" &&
-    workloads.pods.every(({ daemonSet, owner }) =>
-      !daemonSet || owner === "kube-system/kube-proxy"
+  if (isFlannelOff && lacksNetwork(evidence, findings) && typeof workloads === "object") {
+    const agents = workloads.pods.filter(({ daemonSet, owner }) =>
+      daemonSet && owner !== "kube-system/kube-proxy"
     );
-  if (isMissing) return MachineReason.CNIMissing();
+    if (agents.length === 0) return MachineReason.CNIMissing();
+    const failing = agents.find(({ owner, failingContainer }) =>
+      failingContainer && CNI_WORKLOADS.test(owner.replace(/.*\//, ""))
+    );
+    if (failing) {
+      return MachineReason.CNIFailing(`in pod ${failing.name}, ${failing.failingContainer}`);
+    }
+  }
   // Talos's list of failing services repeats the check of a component.
   const hasCause = componentOfCheck(known[0]?.check) !== "";
   return MachineReason.MachineNotReady(describeFindings(hasCause ? known.slice(0, 1) : known));

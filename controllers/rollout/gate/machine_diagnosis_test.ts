@@ -11,7 +11,10 @@ import { fakeComponents, liveStatus } from "../../safety/evidence/testing.ts";
 import { deploysNoFlannel, diagnose, dueInMs } from "./machine_diagnosis.ts";
 
 function withoutNetwork(...daemonSets: string[]): Evidence {
-  const pods = daemonSets.map((owner) => ({ owner, daemonSet: `${owner}/1` }) as NodePod);
+  return withPods(daemonSets.map((owner) => ({ owner, daemonSet: `${owner}/1` }) as NodePod));
+}
+
+function withPods(pods: readonly NodePod[]): Evidence {
   const workloads = { pods } as Pick<NodeWorkloads, "pods"> as NodeWorkloads;
   const reason = "KubeletNotReady: NetworkReady=false reason:NetworkPluginNotReady";
   return {
@@ -33,6 +36,15 @@ Deno.test("a CNI is missing only if Flannel is off and no other DaemonSet has a 
   const starting = reasonOf(withoutNetwork(proxy, "kube-system/cilium"), true);
   strictEqual(starting?.code, "MachineNotReady");
   match(starting.message, /NetworkPluginNotReady/);
+});
+
+Deno.test("a CNI that crashes is named with its pod and container", () => {
+  const reasonFor = (owner: string) => {
+    const pod = { name: `${owner}-x1`, owner, daemonSet: owner, failingContainer: "it exits" };
+    return reasonOf(withPods([pod as NodePod]), true);
+  };
+  match(reasonFor("kube-system/cilium")?.message ?? "", /in pod kube-system\/cilium-x1, it exits/);
+  strictEqual(reasonFor("monitoring/node-exporter")?.code, "MachineNotReady");
 });
 
 Deno.test("Flannel is off only if every known control plane configuration says so", () => {

@@ -6,10 +6,11 @@ import { type Found, type Labelled, type ReaderOf, readInputs } from "../../../l
 import type { Probe } from "../../../proto/gen/batuta/verification_pb.ts";
 import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
 import {
-  boundaryPortsOf,
+  boundaryNodePortsOf,
   type FirewallChange,
   firewallChangeOf,
   formatPort,
+  isNodePort,
   lostSourcesOf,
   parsePort,
 } from "../../safety/config_risk/firewall_change.ts";
@@ -33,13 +34,6 @@ export interface CheckedFirewall {
   readonly change: FirewallChange;
   readonly status: Found<typeof ClusterRiskStatus>;
   readonly acceptance: Acceptance;
-}
-
-/** Kubernetes's default range. */
-const [FIRST_NODE_PORT, LAST_NODE_PORT] = [30_000, 32_767];
-
-function isNodePort(port: number): boolean {
-  return FIRST_NODE_PORT <= port && port <= LAST_NODE_PORT;
 }
 
 /** `undefined` unless the machine has probes, and its next configuration restricts some port. */
@@ -84,7 +78,7 @@ function closesUnusedNodePorts({ machine, change, status, acceptance }: CheckedF
     return false;
   }
   const afterUsed = used.map((port) => parsePort(port).port + 1);
-  return [FIRST_NODE_PORT, ...boundaryPortsOf(change), ...afterUsed].filter(isNodePort)
+  return [...boundaryNodePortsOf(change), ...afterUsed.filter(isNodePort)]
     .map((port) => ({ port, protocol: "tcp" }))
     .some((port) => !used.includes(formatPort(port)) && lostSourcesOf(change, port).length > 0);
 }

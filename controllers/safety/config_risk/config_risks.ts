@@ -3,6 +3,8 @@
 /** The risk check of a machine configuration. @module */
 
 import { withoutSecretVersions } from "../../../talos/config/secret_values.ts";
+import type { Network } from "../network/description.ts";
+import { cniPortsOf, findKubeProxyRisks } from "./network_rules.ts";
 import type { Risk } from "../risk_decision.ts";
 import { findFirewallRisks, findServerLockouts, type Peer } from "./firewall.ts";
 import { findSubnetOverlaps, findUnmatchedSubnets, predictNodeIps } from "./node_addresses.ts";
@@ -38,6 +40,8 @@ export interface ConfigRiskFacts {
   /** What the control planes run; absent until the cluster is bootstrapped. */
   readonly controlPlanes?: readonly ConfigSummary[] | undefined;
   readonly peers?: readonly Peer[];
+  /** Absent if it has not been read. */
+  readonly network?: Network | undefined;
   /** Flannel is disabled, but has not been deleted. */
   readonly runsFlannel?: boolean | undefined;
   readonly node?: NodeFacts;
@@ -94,7 +98,7 @@ export function findConfigRisks(facts: ConfigRiskFacts): Risk[] {
     wanted.unusableSecrets.length === 0;
   if (isRevert && !facts.isRollback) return lockouts;
   const { isControlPlane } = wanted;
-  const { node, takenName } = facts;
+  const { node, takenName, network } = facts;
   const own = volumes && applied;
   const deployer = isControlPlane ? wanted : controlPlanes?.[0];
   const running = controlPlanes?.map(({ settings }) => settings).concat(
@@ -120,14 +124,16 @@ export function findConfigRisks(facts: ConfigRiskFacts): Risk[] {
     ...own && node ? findNodeRisks(wanted, own, node) : [],
     ...findUnmatchedSubnets(wanted.addressing, own?.addressing, node?.addresses ?? []),
     ...findSubnetOverlaps(wanted.addressing, applied?.addressing),
-    ...applied && running ? findSettingRisks(wanted.settings, applied.settings, running) : [],
+    ...applied && running
+      ? findSettingRisks(wanted.settings, applied.settings, running, network)
+      : [],
+    ...own && running ? findKubeProxyRisks(wanted, own, network) : [],
     // A new machine must not inherit a lockout from a similar member.
     ...findServerLockouts(wanted.firewall, own?.firewall, isControlPlane),
     ...findFirewallRisks(wanted.firewall, applied?.firewall, {
       isControlPlane,
       peers,
-      flannelPort: deployer?.flannelPort,
-      hasOwnCni: deployer !== undefined && deployer.flannelPort === undefined,
+      cniPorts: cniPortsOf(network, deployer?.flannelPort),
     }),
   ];
   return [...new Map(risks.map((risk) => [risk.reason.code + risk.change, risk])).values()];

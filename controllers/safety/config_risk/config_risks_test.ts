@@ -102,8 +102,7 @@ Deno.test("a firewall must admit the other machines", () => {
   strictEqual(portsOf([], all), undefined);
   strictEqual(portsOf(all, all.slice(0, 3)), "4789");
   const ownCni = [...all.slice(0, 3), "cluster: {network: {cni: {name: none}}}"];
-  strictEqual(portsOf([], ownCni), "8472");
-  strictEqual(portsOf([], [...ownCni, rule("geneve", "udp", "6081")]), undefined);
+  strictEqual(portsOf([], ownCni), undefined);
   strictEqual(portsOf([], [BLOCK], { peers: [] }), undefined);
   strictEqual(portsOf([], [BLOCK, "machine: {network: {kubespan: {enabled: true}}}"]), "51820");
   strictEqual(portsOf([BLOCK], [BLOCK, apis]), undefined);

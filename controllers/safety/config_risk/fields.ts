@@ -6,6 +6,7 @@ import type { NormalDocument } from "../../../talos/config/convert/normalize.ts"
 import { REDACTED_VALUE } from "../../../talos/config/schema/scalars.ts";
 import { MAIN_KIND } from "../../../talos/config/schema/schema.ts";
 import { pick } from "../../../talos/config/validate/checks.ts";
+import { FLANNEL, KUBE_PROXY } from "../network/description.ts";
 
 /** The documents of one normalized configuration. */
 export type Documents = readonly NormalDocument[];
@@ -71,8 +72,11 @@ export function networkOf(documents: Documents, field: keyof typeof NETWORK_DEFA
   return values.length > 0 ? values : [NETWORK_DEFAULTS[field]];
 }
 
-/** The name of Talos's DaemonSet of Flannel. */
-export const FLANNEL = "kube-flannel";
+/** The port of KubePrism; absent if it is off. */
+export function kubePrismPortOf(documents: Documents): number | undefined {
+  const port = valueOf(documents, "KubePrismConfig", "port");
+  return port === undefined ? undefined : Number(port);
+}
 
 /** The DaemonSets that a control plane deploys. */
 export function addonsOf(documents: Documents): string[] {
@@ -80,6 +84,6 @@ export function addonsOf(documents: Documents): string[] {
   const hasProxy = valueOf(documents, "KubeProxyConfig", "enabled") !== false;
   return [
     ...flannelPortOf(documents) === undefined ? [] : [FLANNEL],
-    ...hasProxy ? ["kube-proxy"] : [],
+    ...hasProxy ? [KUBE_PROXY] : [],
   ];
 }

@@ -15,8 +15,6 @@ import type { Risk } from "../risk_decision.ts";
 import { type Documents, valueOf } from "./fields.ts";
 
 const APID_PORT = 50000;
-/** The usual UDP ports of VXLAN, Geneve and WireGuard overlays. */
-const OVERLAY_PORTS = [8472, 4789, 6081, 51820, 51871];
 
 /** A port of a machine's own addresses. */
 export interface HostPort {
@@ -53,17 +51,25 @@ export interface Peer {
 export interface Topology {
   readonly isControlPlane: boolean;
   readonly peers: readonly Peer[];
-  /** Absent or 0 if the port of the CNI is not known. */
-  readonly flannelPort: number | undefined;
-  readonly hasOwnCni: boolean;
+  /** The ports that the CNI needs, as far as they are known. */
+  readonly cniPorts: readonly NeededPort[];
 }
 
-interface Need {
-  readonly service: string;
-  readonly protocol: "tcp" | "udp";
-  /** Any one of them is enough. */
-  readonly ports: readonly number[];
+/** A port that other machines call. Its protocol may be one without ports, and no rule admits that. */
+export interface NeededPort extends HostPort {
+  readonly purpose: string;
+  readonly isHealthCheck?: boolean;
+}
+
+interface Need extends NeededPort {
   readonly from: readonly Peer[];
+}
+
+/** A needed port, such as `8472/udp (Flannel)`, and a machine that cannot reach it. */
+export interface BlockedPort {
+  readonly port: string;
+  readonly peer: Peer;
+  readonly isHealthCheck: boolean;
 }
 
 /** Reads the firewall of a configuration. */
@@ -98,20 +104,15 @@ export function isFiltering({ blocksByDefault, rules }: Firewall): boolean {
   return blocksByDefault || rules.length > 0;
 }
 
-function needsOf(firewall: Firewall, topology: Topology): Need[] {
-  const { isControlPlane, peers, flannelPort, hasOwnCni } = topology;
-  const udp = (service: string, ...ports: number[]): Need => ({
-    service,
-    protocol: "udp",
-    ports,
-    from: peers,
-  });
+function needsOf(firewall: Firewall, { isControlPlane, peers, cniPorts }: Topology): Need[] {
   // Talos trusts the KubeSpan interface, which carries all other traffic between the machines.
-  if (firewall.hasKubeSpan) return [udp("KubeSpan", 51820)];
-  const tcp = (service: string, port: number, from: readonly Peer[]): Need => ({
-    service,
+  if (firewall.hasKubeSpan) {
+    return [{ purpose: "KubeSpan", protocol: "udp", port: 51820, from: peers }];
+  }
+  const tcp = (purpose: string, port: number, from: readonly Peer[]): Need => ({
+    purpose,
     protocol: "tcp",
-    ports: [port],
+    port,
     from,
   });
   const controlPlanes = peers.filter((peer) => peer.isControlPlane);
@@ -126,8 +127,7 @@ function needsOf(firewall: Firewall, topology: Topology): Need[] {
       : [],
     tcp("kubelet", 10250, controlPlanes),
     tcp("apid", APID_PORT, controlPlanes),
-    ...flannelPort ? [udp("Flannel", flannelPort)] : [],
-    ...hasOwnCni ? [udp("or another overlay port of your CNI", ...OVERLAY_PORTS)] : [],
+    ...cniPorts.map((port) => ({ ...port, from: peers })),
   ];
 }
 
@@ -149,15 +149,44 @@ export function admits(firewall: Firewall, port: HostPort, address: string): boo
 }
 
 /** Which address a peer calls from is not known, so one admitted address is enough. */
-function blockedOf(firewall: Firewall, topology: Topology): { port: string; peer: Peer }[] {
-  return needsOf(firewall, topology).flatMap((need) =>
-    need.from.filter(({ addresses }) =>
-      addresses.length > 0 &&
-      !addresses.some((address) =>
-        need.ports.some((port) => admits(firewall, { ...need, port }, address))
-      )
-    ).map((peer) => ({ port: `${need.ports[0]}/${need.protocol} (${need.service})`, peer }))
-  );
+function blockedOf(firewall: Firewall, topology: Topology): BlockedPort[] {
+  return needsOf(firewall, topology).flatMap((need) => {
+    const { protocol, purpose, isHealthCheck = false } = need;
+    const port = `${need.port === 0 ? "" : `${need.port}/`}${protocol} (${purpose})`;
+    return need.from.filter(({ addresses }) =>
+      addresses.length > 0 && !addresses.some((address) => admits(firewall, need, address))
+    ).map((peer) => ({ port, peer, isHealthCheck }));
+  });
+}
+
+/** The ports that are blocked after a change of the firewall or of the CNI, and not before it. */
+export function findNewlyBlocked(
+  after: readonly [Firewall, Topology],
+  before: readonly [Firewall, Topology] | undefined,
+): BlockedPort[] {
+  const known = Map.groupBy(before ? blockedOf(...before) : [], ({ peer }) => peer);
+  return blockedOf(...after)
+    .filter(({ port, peer }) => !known.get(peer)?.some((other) => other.port === port));
+}
+
+/** One risk for the ports that the cluster needs, and a warning for those of health checks. */
+export function risksOfBlocked(blocked: readonly BlockedPort[], change: string): Risk[] {
+  return [...Map.groupBy(blocked, ({ isHealthCheck }) => isHealthCheck)].map(([isHealth, own]) => {
+    const ports = [...new Set(own.map(({ port }) => port))].join(", ");
+    const loss = isHealth
+      ? "pods keep their network, but the CNI reports the node as unreachable"
+      : "open connections survive, but new ones fail";
+    return {
+      reason: RiskReason.FirewallBlocksCluster(
+        `the firewall blocks ${ports} for other machines of the cluster, such as ` +
+          `${own[0]?.peer.addresses[0]}: ${loss}`,
+      ),
+      advice: "allow these ports from the machines' subnet with a NetworkRuleConfig",
+      isCertain: false,
+      ...isHealth && { isAccepted: true },
+      change: isHealth ? `health ${change}` : change,
+    };
+  });
 }
 
 function closedToServer(firewall: Firewall | undefined, isControlPlane: boolean): number[] {
@@ -192,18 +221,8 @@ export function findFirewallRisks(
   applied: Firewall | undefined,
   topology: Topology,
 ): Risk[] {
-  const known = Map.groupBy(applied ? blockedOf(applied, topology) : [], ({ peer }) => peer);
-  const blocked = blockedOf(wanted, topology)
-    .filter(({ port, peer }) => !known.get(peer)?.some((other) => other.port === port));
-  if (blocked.length === 0) return [];
-  const ports = [...new Set(blocked.map(({ port }) => port))].join(", ");
-  return [{
-    reason: RiskReason.FirewallBlocksCluster(
-      `the firewall blocks ${ports} for other machines of the cluster, such as ` +
-        `${blocked[0]?.peer.addresses[0]}: open connections survive, but new ones fail`,
-    ),
-    advice: "allow these ports from the machines' subnet with a NetworkRuleConfig",
-    isCertain: false,
-    change: JSON.stringify([wanted.blocksByDefault, wanted.rules]),
-  }];
+  return risksOfBlocked(
+    findNewlyBlocked([wanted, topology], applied && [applied, topology]),
+    JSON.stringify([wanted.blocksByDefault, wanted.rules]),
+  );
 }

@@ -24,6 +24,25 @@ export const ADDRESS_FAMILIES: readonly string[] = ["0.0.0.0/0", "::/0"];
 export const PROTOCOLS: readonly string[] = ["tcp", "udp"];
 
 const MAX_PORT = 65_535;
+/** Kubernetes's default range. */
+const [FIRST_NODE_PORT, LAST_NODE_PORT] = [30_000, 32_767];
+
+/** Whether a port is in the range of NodePorts. */
+export function isNodePort(port: number): boolean {
+  return FIRST_NODE_PORT <= port && port <= LAST_NODE_PORT;
+}
+
+/** The first port of each range of NodePorts in which all ports have the same rules. */
+export function boundaryNodePortsOf(firewalls: Firewalls): number[] {
+  return [FIRST_NODE_PORT, ...boundaryPortsOf(firewalls)].filter(isNodePort);
+}
+
+/** Whether some NodePort loses a source. */
+export function restrictsNodePorts(firewalls: Firewalls): boolean {
+  return boundaryNodePortsOf(firewalls).some((port) =>
+    PROTOCOLS.some((protocol) => lostSourcesOf(firewalls, { protocol, port }).length > 0)
+  );
+}
 
 /** Such as `443/tcp`. */
 export function formatPort({ port, protocol }: HostPort): string {
@@ -49,7 +68,7 @@ export function firewallChangeOf(before: Firewall, after: Firewall): FirewallCha
 }
 
 /** The first port of each range in which all ports have the same rules. */
-export function boundaryPortsOf({ before, after }: Firewalls): number[] {
+function boundaryPortsOf({ before, after }: Firewalls): number[] {
   const ranges = [...before.rules, ...after.rules].flatMap(({ ports }) => ports);
   return [...new Set([1, ...ranges.flatMap(([low = 0, high = low]) => [low, high + 1])])]
     .filter((port) => port <= MAX_PORT);

@@ -13,8 +13,10 @@ import {
   lookup,
   many,
   mappedOf,
+  narrowed,
   narrowedMany,
   one,
+  parent,
   type ReaderOf,
   readInputs,
   type TypesOf,
@@ -41,13 +43,14 @@ import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { TalosSecurityState } from "../../../resources/talos_cache/runtime.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
+import { ClusterSurvey } from "../../../resources/risk/cluster_survey.ts";
 import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
 import { findLastChange } from "../../config/last_change.ts";
 import { ACCEPTANCE, findRiskHold, type LocatedRisk, type Risk } from "../risk_decision.ts";
 import { CLAIM_SOURCES, readClaimRisks } from "./claimed_addresses.ts";
 import { type ConfigRiskFacts, findConfigRisks } from "./config_risks.ts";
 import { driftRisk, findDriftRisks } from "./drift.ts";
-import { FLANNEL } from "./fields.ts";
+import { FLANNEL } from "../network/description.ts";
 import { findServerLockouts, isFiltering, type Peer } from "./firewall.ts";
 import { LISTED_SOURCES, readListedAddressRisks } from "./listed_addresses.ts";
 import { findNodeRisks, type NodeChange, nodeChangeOf } from "./node_change.ts";
@@ -76,6 +79,7 @@ const SOURCES = {
   claims: CLAIM_SOURCES,
   links: LINK_SOURCES,
   listed: LISTED_SOURCES,
+  survey: unread(parent(ClusterSurvey, LABEL_CLUSTER)),
   volumes: one(MachineVolumeStatus),
   acceptance: ACCEPTANCE,
 };
@@ -204,6 +208,7 @@ export async function readConfigRisks(
     controlPlanes: bootstrap?.spec.bootstrapped ? controlPlanes.map(appliedOf) : undefined,
     peers: changesFirewall ? await readPeers(machine, reader) : [],
     node,
+    network: (await reader.find(ClusterSurvey, cluster))?.spec.network,
     runsFlannel: manifests?.spec.disabledAddons.includes(FLANNEL),
     takenName: await findTakenName(machine, wanted.naming, reader),
     shared: await findSharedValues(
@@ -313,6 +318,7 @@ const OF_MEMBERS = {
     ),
   ),
   volumes: unread(many(MachineVolumeStatus, LABEL_CLUSTER)),
+  survey: unread(narrowed(ClusterSurvey, (spec) => spec?.network)),
   others: lookup(KubernetesUpgradeManifestStatus, TalosSecurityState),
   node: NODE_SOURCES,
   claims: CLAIM_SOURCES,

@@ -6,12 +6,14 @@ import { createHash } from "node:crypto";
 import { subnetContains } from "../../../lib/lang/ip.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { pick, pickList, pickText } from "../../../talos/config/validate/checks.ts";
+import { KUBE_PROXY, type Network } from "../network/description.ts";
 import type { Risk } from "../risk_decision.ts";
 import {
   apiServerFlagOf,
   type Documents,
   flannelPortOf,
   isControlPlane,
+  kubePrismPortOf,
   mainValueOf,
   networkOf,
   textsOf,
@@ -20,8 +22,8 @@ import {
 
 interface Setting {
   readonly name: string;
-  /** What breaks when it changes. */
-  readonly loss: string;
+  /** What breaks when it changes. A function returns `undefined` if nothing does. */
+  readonly loss: string | ((before: string, network: Network | undefined) => string | undefined);
   /** What to do, if a running cluster can make the change. */
   readonly advice?: string;
   /** Only control planes have the setting. */
@@ -86,6 +88,16 @@ function cniOf(documents: Documents): string[] {
   return [flannelPortOf(documents) === undefined ? "your own" : "Flannel"];
 }
 
+function lossOfKubePrism(before: string, network: Network | undefined): string | undefined {
+  const callers = !network?.cni ? [KUBE_PROXY, "the CNI"] : [
+    ...network.hasKubeProxy ? [KUBE_PROXY] : [],
+    ...before === `port ${network.localApiPort}` ? [network.cni] : [],
+  ];
+  return callers.length === 0
+    ? undefined
+    : `${callers.join(" and ")} would keep calling the old port, and lose the Kubernetes API`;
+}
+
 const SETTINGS: readonly Setting[] = [{
   name: "the service subnet",
   loss: "existing Services keep their addresses, so new pods lose DNS and the Kubernetes API",
@@ -125,10 +137,10 @@ const SETTINGS: readonly Setting[] = [{
   allows: (_before, [after]) => after === "Flannel",
 }, {
   name: "KubePrism",
-  loss: "kube-proxy and the CNI keep calling the old port, and lose the Kubernetes API",
+  loss: lossOfKubePrism,
   advice: "keep the port, or point kube-proxy and the CNI at another endpoint first",
   read(documents) {
-    const port = valueOf(documents, "KubePrismConfig", "port");
+    const port = kubePrismPortOf(documents);
     return [port === undefined ? "off" : `port ${port}`];
   },
   allows: ([before]) => before === "off",
@@ -193,13 +205,15 @@ export function findSettingRisks(
   wanted: Settings,
   applied: Settings,
   running: readonly Settings[],
+  network?: Network,
 ): Risk[] {
-  return SETTINGS.flatMap(({ name, loss, advice, allows, isCertain }) => {
+  return SETTINGS.flatMap(({ name, loss: lossOf, advice, allows, isCertain }) => {
     const [before, after] = [applied.get(name), wanted.get(name)];
     if (before === undefined || after === undefined || allows?.(before, after)) return [];
     const [from, to] = [before, after].map((values) => values.join(", ") || "its default");
     if (from === to || running.some((each) => each.get(name)?.join() === after.join())) return [];
-    return {
+    const loss = typeof lossOf === "string" ? lossOf : lossOf(before.join(), network);
+    return loss === undefined ? [] : {
       reason: RiskReason.ImmutableSettingChanged(`${name} changes from ${from} to ${to}: ${loss}`),
       advice: advice ??
         "keep the previous value and the patch that sets it, or create a new cluster",

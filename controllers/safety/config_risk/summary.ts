@@ -8,7 +8,7 @@ import { type ConfigDocument, parseDocuments } from "../../../talos/config/docum
 import { type NodeMetadata, nodeMetadataOf } from "../../../talos/config/node_metadata.ts";
 import { secretsHeaderOf } from "../../../talos/config/secret_values.ts";
 import { documentsOf, redactedText } from "../../config/config_text.ts";
-import { addonsOf, flannelPortOf, isControlPlane } from "./fields.ts";
+import { addonsOf, flannelPortOf, isControlPlane, kubePrismPortOf } from "./fields.ts";
 import { type Firewall, firewallOf } from "./firewall.ts";
 import { type Addressing, addressingOf } from "./node_addresses.ts";
 import { type Naming, namingOf } from "./node_name.ts";
@@ -37,6 +37,7 @@ export interface ConfigSummary {
   readonly uniqueValues: readonly string[];
   readonly needed: readonly NeededDocument[];
   readonly flannelPort: number | undefined;
+  readonly kubePrismPort: number | undefined;
   readonly unknown: UnknownDocuments;
   readonly unusable: readonly UnusableValue[];
   /** The unusable values that come from write-only secrets. */
@@ -68,6 +69,7 @@ export function summarizeRedacted(redacted: string): ConfigSummary {
     uniqueValues: uniqueValuesOf(documents),
     needed: neededDocumentsOf(documents),
     flannelPort: flannelPortOf(documents),
+    kubePrismPort: kubePrismPortOf(documents),
     unknown: unknownDocumentsOf(written),
     unusable: findUnusableValues(documents),
     unusableSecrets: [],

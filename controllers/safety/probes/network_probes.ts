@@ -6,6 +6,10 @@
  * After a change, the pods that predate it go first, and no pod is started on the node until they
  * have passed: a CNI plugin can repair the node, for example by turning IP forwarding on again.
  *
+ * A CNI's agent is Ready before its data path works, so only a new pod shows that it does. A boot
+ * ends the earlier pods, and the tests wait for their successors. After a change of the CNI, they
+ * wait for a new pod on each probed node.
+ *
  * @module
  */
 
@@ -14,8 +18,10 @@ import type { Endpoint, NetworkPod } from "../../../adapters/kubernetes/network_
 import type { Attempt } from "../../../adapters/kubernetes/probe_program.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { type Probe, Probe_Result as Result } from "../../../proto/gen/batuta/verification_pb.ts";
+import { PROBE_POLICY_LINK } from "../network/policies.ts";
 import { BASELINE_MARK, type NetworkTest, peerPod, testOf } from "./network_tests.ts";
 import {
+  CNI_POD,
   innermost,
   isAdditional,
   isUntested,
@@ -30,12 +36,18 @@ import {
 import type { ProbePorts, ProbeRun } from "./subject.ts";
 import { runWorkloadPortProbes } from "./workload_ports.ts";
 
-/** A baseline includes the image's download, and is not repeated after a failure. */
+/**
+ * A probe pod has this long to start, which covers its image's download and a CNI that is starting.
+ *
+ * @limit Rollouts
+ */
+const POD_START_MS = 120_000;
+/** A baseline is not repeated after a failure. */
 const LIMITS = {
-  baseline: { startMs: 120_000, attemptSeconds: 15 },
+  baseline: { startMs: POD_START_MS, attemptSeconds: 15 },
   /** The first machine has tested the change, so a later one does not wait long for its pods. */
   follower: { startMs: 20_000, attemptSeconds: 3 },
-  result: { startMs: 30_000, attemptSeconds: 5 },
+  result: { startMs: POD_START_MS, attemptSeconds: 5 },
 };
 /**
  * A probe waits this long for another node that is not ready, whose kubelet may be restarting.
@@ -82,8 +94,9 @@ export async function runNetworkProbes(
     peerPods,
     isFollower: all.every((probe) => !probe.test || isAdditional(probe)),
   };
+  const ofCni = isBaseline ? [] : due.filter(({ test }) => test === CNI_POD);
   const { lost = [], first = [], second = [] } = Object.groupBy(
-    due.map((probe) => ({ ...testOf(probe, node.name), probe })),
+    (ofCni.length > 0 ? ofCni : due).map((probe) => ({ ...testOf(probe, node.name), probe })),
     ({ probe: { peer }, from }) =>
       peer !== "" && !others.get(peer)
         ? "lost"
@@ -171,6 +184,7 @@ function syncObjects(tests: readonly Test[], round: Round): Promise<Endpoints> {
     image,
     node: node.name,
     mark: round.isBaseline ? BASELINE_MARK : round.mark,
+    awaitsCni: !round.isBaseline,
     pods: [...new Map(pods.map((pod) => [pod.name, pod])).values()],
     services: tests.flatMap(({ through }) => through ?? []),
   }, { signal });
@@ -195,9 +209,15 @@ function findBlocker(
     if (endpoint.kind === "pending" && round.elapsedMs < limitsOf(round).startMs) return PENDING;
     const cause = innermost(endpoint.message).replaceAll(/batuta-probe-[\w-]+/g, "batuta-probe");
     if (!("node" in object)) return failed(`cannot create a Service: ${cause}`);
-    return object.node === round.node.name
-      ? failed(`a pod does not start on the ${object.isOnHost ? "host" : "pod"} network: ${cause}`)
-      : untested(`a pod does not start on ${object.node}: ${cause}`);
+    if (object.node === round.node.name) {
+      return failed(
+        `a pod does not start on the ${object.isOnHost ? "host" : "pod"} network: ${cause}`,
+      );
+    }
+    // Only a change of the CNI reaches other nodes too.
+    return (probe.test === CNI_POD ? failed : untested)(
+      `a pod does not start on ${object.node}: ${cause}`,
+    );
   });
   return outcomes.find((outcome) => outcome !== PENDING) ?? outcomes[0];
 }
@@ -250,7 +270,11 @@ function outcomeOf(test: Test, answers: ReadonlyMap<string, Answer>, round: Roun
   const error = errors?.get(test) ?? "";
   if (error === "") return PASSED;
   // A pod that runs no command may have ended with a reboot, and then serves nothing either.
-  return mayWaitFor(test.to) ? PENDING : failed(`${test.problem}: ${innermost(error)}`);
+  if (mayWaitFor(test.to)) return PENDING;
+  const hint = round.isBaseline && test.probe.test === "pod"
+    ? ` (if a network policy denies that, see ${PROBE_POLICY_LINK})`
+    : "";
+  return failed(`${test.problem}: ${innermost(error)}${hint}`);
 }
 
 /** Whether an outage elsewhere explains a failure. `controls` are the other nodes' answers. */

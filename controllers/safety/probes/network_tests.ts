@@ -16,7 +16,15 @@ import {
 } from "../../../proto/gen/batuta/verification_pb.ts";
 import { hasMirror } from "../../../talos/config/site.ts";
 import { hashOf } from "./deferred.ts";
-import { CHANGED_PEER, HEALTH_CHECK, messageOf, NODE_PORT, WORKLOAD_PORT } from "./results.ts";
+import {
+  CHANGED_PEER,
+  CNI_POD,
+  HEALTH_CHECK,
+  lacksBaseline,
+  messageOf,
+  NODE_PORT,
+  WORKLOAD_PORT,
+} from "./results.ts";
 import { listRequestProbes, requestOf } from "./request_probes.ts";
 import type { ProbePorts, ProbeSubject } from "./subject.ts";
 import { listWorkloadPortProbes } from "./workload_ports.ts";
@@ -71,6 +79,7 @@ export async function listNetworkProbes(
     ...isDualStack(subject) ? peers.map((peer) => probe("network", "second-family", "", peer)) : [],
     ...peers.length === 0 && others.size > 0 ? [untestedNetwork("no other node is ready")] : [],
     probe("network", "api-service"),
+    probe("network", "host-service"),
     ...outside
       ? [probe("network", "outside-address", `${outside.hostname}:${portOf(outside)}`)]
       : [],
@@ -85,6 +94,20 @@ export async function listNetworkProbes(
     probe("dns", "name", outsideName),
     probe("dns", "new-node-resolver", outsideName),
     ...listRequestProbes(subject.healthChecks, domain),
+  ];
+}
+
+/** The probes of a change of the CNI, which begin with a new pod on each node that they use. */
+export async function listCniProbes(
+  ports: ProbePorts,
+  subject: ProbeSubject,
+  signal: AbortSignal,
+): Promise<Probe[]> {
+  const probes = await listNetworkProbes(ports, subject, signal);
+  const nodes = new Set(probes.filter(lacksBaseline).map(({ peer }) => peer));
+  return [
+    ...nodes.values().map((peer) => create(ProbeSchema, { kind: "network", test: CNI_POD, peer })),
+    ...probes,
   ];
 }
 
@@ -183,12 +206,9 @@ export function testOf(probe: Probe, node: string): NetworkTest {
     case "second-family":
       return peerTest(old, peer, test === "second-family");
     case "api-service":
-      return {
-        from: old,
-        attempt: { verb: "connect", host: "" },
-        needs: "controlPlane",
-        problem: 'a running pod cannot reach the Service "kubernetes"',
-      };
+      return apiServiceTest(old, "a running pod");
+    case "host-service":
+      return apiServiceTest(hostPod(node), "a pod on the host network");
     case "outside-address":
       return outsideTest(old, target);
     case NODE_PORT: {
@@ -213,8 +233,9 @@ export function testOf(probe: Probe, node: string): NetworkTest {
       };
     case "listeners":
       return listenerTest(node);
+    case CNI_POD:
     case "new-pod":
-      return { from: fresh, problem: "a new pod runs no command" };
+      return { from: peer === "" ? fresh : newPeerPod(peer), problem: "a new pod runs no command" };
     case "new-service": {
       const to = peer === "" ? old : peerPod(peer);
       const through = { name: `to-${to.name}`, pod: to.name, type: "ClusterIP" } as const;
@@ -243,9 +264,22 @@ function outsideTest(from: NetworkPod, target: string): NetworkTest {
   return { from, attempt, needs: "outside", problem: `a running pod cannot reach ${target}` };
 }
 
+function apiServiceTest(from: NetworkPod, pod: string): NetworkTest {
+  const problem = `${pod} cannot reach the Service "kubernetes"`;
+  return { from, attempt: { verb: "connect", host: "" }, needs: "controlPlane", problem };
+}
+
+function newPeerPod(node: string): NetworkPod {
+  return { name: `new-${peerPod(node).name}`, node };
+}
+
+function hostPod(node: string): NetworkPod {
+  return { name: "host", node, isOnHost: true, earlierMark: BASELINE_MARK };
+}
+
 function listenerTest(node: string): NetworkTest {
   return {
-    from: { name: "host", node, isOnHost: true, earlierMark: BASELINE_MARK },
+    from: hostPod(node),
     attempt: { verb: "listeners", host: "/dev/shm/listeners" },
     problem: "a program on the node would lose its connection at its next start",
   };

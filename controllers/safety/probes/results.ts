@@ -23,6 +23,8 @@ export const WORKLOAD_PORT = "workload-port";
 export const NODE_PORT = "node-port";
 /** The test between a later machine of a rollout and one that has the change already. */
 export const CHANGED_PEER = "changed-peer";
+/** The test of a new pod on a node whose CNI has changed. All other tests wait for it. */
+export const CNI_POD = "cni-pod";
 
 /** A call that gets no answer is repeated for this long, in ms. */
 export const NO_ANSWER_MS = 20_000;

@@ -7,6 +7,7 @@
  * @module
  */
 
+import type { Tree } from "../../../adapters/kubernetes/objects.ts";
 import { codeOf } from "../../../lib/base/errors.ts";
 import {
   type Input,
@@ -18,6 +19,8 @@ import {
   type TypesOf,
 } from "../../../lib/cosi/inputs.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
+import { parseManifests } from "../../../lib/lang/yaml/manifests.ts";
 import type { CniVerificationSpec } from "../../../proto/gen/batuta/verification_pb.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../../proto/gen/omni/specs_pb.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
@@ -31,17 +34,32 @@ import {
   type ManifestGroup,
 } from "../../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
+import { ClusterSurvey } from "../../../resources/risk/cluster_survey.ts";
 import { digestOfGroup, isStatusOf } from "../../shared/group_digest.ts";
 import { appliedOf } from "../config_risk/machine_facts.ts";
+import { ipOf } from "../config_risk/node_addresses.ts";
 import { listFlannelReplacementRisks } from "../config_risk/settings.ts";
+import { describeNetwork } from "../network/description.ts";
+import { findNetworkRisks, type NetworkMachine } from "../config_risk/network_rules.ts";
 import { CLUSTER_ACCEPTANCE, type LocatedRisk, type Risk } from "../risk_decision.ts";
 import { declaredBy, type TextOf } from "./pruning.ts";
 import { isAcceptedUntested, untestedRisk } from "./untested.ts";
 
 type Status = Resource<typeof KubernetesManifestGroupStatus> | undefined;
 
-/** The inputs of {@linkcode findCniReplacement}. */
-export const CNI_SOURCES = lookup(ClusterBootstrapStatus, ClusterMachineConfigStatus);
+/** The inputs of {@linkcode findCniRisks}. */
+export const CNI_SOURCES = lookup(
+  ClusterBootstrapStatus,
+  ClusterMachineConfigStatus,
+  ClusterSurvey,
+  MachineStatus,
+);
+
+type Reader = ReaderOf<{ sources: typeof CNI_SOURCES }>;
+
+/** A held group is checked again and again. */
+const PARSED = new WeakMap<ManifestGroup["spec"], readonly Tree[]>();
 
 const OF_CLUSTER = {
   groups: many(KubernetesManifestGroup, LABEL_CLUSTER),
@@ -52,7 +70,7 @@ const OF_CLUSTER = {
 };
 
 /** The DaemonSets and operators of the common CNIs. */
-const CNI_WORKLOADS =
+export const CNI_WORKLOADS =
   /^(?:antrea-agent|calico-node|canal|cilium|kube-ovn-cni|kube-router|tigera-operator)$/;
 
 /** Whether a group applies a CNI. */
@@ -71,7 +89,8 @@ export function holdsCni(group: ManifestGroup, textOf: TextOf): boolean {
   }
 }
 
-function hasApplied(status: Status): status is NonNullable<Status> {
+/** Whether a group has objects in its cluster. */
+export function hasApplied(status: Status): status is NonNullable<Status> {
   return status?.spec.objects.some(({ state }) => state === "applied") === true;
 }
 
@@ -81,15 +100,68 @@ export function changesCni(group: ManifestGroup, status: Status, textOf: TextOf)
     !isStatusOf(group, status.spec) && holdsCni(group, textOf);
 }
 
-/** The risk of a group that would install a CNI in a cluster that runs Flannel. */
-export async function findCniReplacement(
+/** The objects of a group that may configure a CNI. A sync applies nothing of an unreadable group. */
+export function cniObjectsOf(group: ManifestGroup, textOf: TextOf): readonly Tree[] {
+  let objects = PARSED.get(group.spec);
+  try {
+    objects ??= parseManifests(textOf(group))
+      .filter(({ kind }) => kind !== "CustomResourceDefinition").map(({ object }) => object);
+  } catch (error) {
+    if (codeOf(error) !== "invalidArgument") throw error;
+    objects = [];
+  }
+  PARSED.set(group.spec, objects);
+  return objects;
+}
+
+/** The risks of the next sync of a group for the CNI that a cluster runs. */
+export async function findCniRisks(
   group: ManifestGroup,
   status: Status,
   textOf: TextOf,
-  reader: ReaderOf<{ sources: typeof CNI_SOURCES }>,
+  reader: Reader,
 ): Promise<Risk[]> {
-  if (hasApplied(status) || !holdsCni(group, textOf)) return [];
+  const isDue = hasApplied(status) ? changesCni(group, status, textOf) : holdsCni(group, textOf);
+  if (!isDue) return [];
   const cluster = group.metadata.labels[LABEL_CLUSTER] ?? "";
+  const running = (await reader.find(ClusterSurvey, cluster))?.spec.network;
+  // The first CNI of a cluster breaks nothing, so its faults are only warnings of the plan.
+  const hasCni = hasApplied(status) || Boolean(running?.cni);
+  return [
+    ...hasApplied(status) ? [] : await findFlannelReplacement(cluster, reader),
+    ...hasCni
+      ? findNetworkRisks(
+        describeNetwork(cniObjectsOf(group, textOf), running),
+        running,
+        await readNetworkMachines(cluster, reader),
+      )
+      : [],
+  ];
+}
+
+/** The CNI reaches all nodes at once, so it must fit the configurations that they run now. */
+export async function readNetworkMachines(
+  cluster: string,
+  reader: Reader,
+): Promise<NetworkMachine[]> {
+  const labels = { [LABEL_CLUSTER]: cluster };
+  const machines: NetworkMachine[] = [];
+  for (const status of await reader.list(ClusterMachineConfigStatus, { labels })) {
+    if (status.spec.redactedCurrentMachineConfig === "") continue;
+    await longLoops.pause();
+    const config = appliedOf(status);
+    const { addresses = [] } =
+      (await reader.find(MachineStatus, status.metadata.id))?.spec.network ?? {};
+    machines.push({
+      config,
+      isControlPlane: config.isControlPlane,
+      addresses: addresses.map(ipOf),
+    });
+  }
+  return machines;
+}
+
+async function findFlannelReplacement(cluster: string, reader: Reader): Promise<Risk[]> {
   if (!(await reader.find(ClusterBootstrapStatus, cluster))?.spec.bootstrapped) return [];
   const labels = { [LABEL_CLUSTER]: cluster, [LABEL_CONTROL_PLANE_ROLE]: "" };
   const planes = (await reader.list(ClusterMachineConfigStatus, { labels }))
@@ -127,7 +199,7 @@ export function pendingCniRisks(textOf: TextOf): Input<TypesOf<typeof OF_CLUSTER
         const isOwn = ({ metadata }: { metadata: { id: string } }) =>
           metadata.id === group.metadata.id;
         const status = statuses.find(isOwn);
-        risks.push(...await findCniReplacement(group, status, textOf, reader));
+        risks.push(...await findCniRisks(group, status, textOf, reader));
         if (!changesCni(group, status, textOf)) continue;
         const [untested, id] = [
           findUntestedCni(group, tests.find(isOwn)?.spec),

@@ -13,7 +13,7 @@ import {
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { digestOfGroup } from "../../shared/group_digest.ts";
 import { configOf } from "../config_risk/testing.ts";
-import { changesCni, findCniReplacement } from "./cni.ts";
+import { changesCni, findCniRisks } from "./cni.ts";
 
 const textOf = ({ spec }: ManifestGroup): string => spec.data;
 const OWN_CNI = ["cluster: {network: {cni: {name: none}}}"];
@@ -44,8 +44,8 @@ async function countRisks(
     find: (_: ResourceType, id: string) =>
       Promise.resolve(fakeResource(ClusterBootstrapStatus, id, { bootstrapped })),
     list: () => Promise.resolve(configs),
-  } as unknown as Parameters<typeof findCniReplacement>[3];
-  return (await findCniReplacement(group, isApplied ? statusOf(group) : undefined, textOf, reader))
+  } as unknown as Parameters<typeof findCniRisks>[3];
+  return (await findCniRisks(group, isApplied ? statusOf(group) : undefined, textOf, reader))
     .length;
 }
 

@@ -33,6 +33,8 @@ export interface DeclaredPort extends HostPort {
   readonly owner: string;
   readonly node?: string;
   readonly address?: string;
+  /** Set if no program listens on the port, but its packets are forwarded to a pod. */
+  readonly forwardedAs?: "nodePort" | "hostPort";
 }
 
 interface Pod extends Pick<PlacementPod, "namespace" | "node" | "labels"> {
@@ -81,13 +83,24 @@ function hostPortOf(port: unknown, protocol: unknown): HostPort {
 
 function portsOfPod({ workload, node }: PlacementPod, spec: Tree): DeclaredPort[] {
   const sidecars = asTrees(spec.initContainers).filter((each) => each.restartPolicy === "Always");
-  return [...asTrees(spec.containers), ...sidecars].flatMap(({ ports }) => asTrees(ports))
-    .filter(({ hostIP }) => !LOOPBACK.test(asText(hostIP)))
+  return [...asTrees(spec.containers), ...sidecars]
+    .flatMap((each) => asTrees(each.ports).filter((port) => !isLocal(port, each)))
     .map(({ containerPort, hostPort, protocol }) => ({
       ...hostPortOf(spec.hostNetwork ? containerPort : hostPort, protocol),
       owner: workload,
       node,
+      ...!spec.hostNetwork && { forwardedAs: "hostPort" },
     }));
+}
+
+/** A health port that the kubelet probes on loopback, as Cilium's, has no client elsewhere. */
+function isLocal({ name, containerPort, hostIP }: Tree, container: Tree): boolean {
+  const probes = [container.livenessProbe, container.readinessProbe]
+    .map((probe) => asTree(valueAt(probe, "httpGet")));
+  return LOOPBACK.test(asText(hostIP)) || asText(name).startsWith("health") &&
+      probes.some(({ host, port }) =>
+        LOOPBACK.test(asText(host)) && [name, containerPort].includes(port)
+      );
 }
 
 /** @param onHost The pods on the host network, by namespace. */
@@ -104,11 +117,12 @@ function portsOfService(
     spec.externalIPs,
     asTrees(valueAt(service, "status", "loadBalancer", "ingress")).map(({ ip }) => ip),
   ].flat().map(asText).filter(Boolean);
+  const forwarded = { forwardedAs: "nodePort" } as const;
   return [
     hostPortOf(spec.healthCheckNodePort, "tcp"),
     ...asTrees(spec.ports).flatMap(({ protocol, port, nodePort, targetPort = port }) => [
-      hostPortOf(nodePort, protocol),
-      ...addresses.map((address) => ({ ...hostPortOf(port, protocol), address })),
+      { ...hostPortOf(nodePort, protocol), ...forwarded },
+      ...addresses.map((address) => ({ ...hostPortOf(port, protocol), ...forwarded, address })),
       ...backends.map(({ node }) => ({ ...hostPortOf(targetPort, protocol), node })),
     ]),
   ].map((port) => ({ ...port, owner: `Service ${namespace}/${name}` }));

@@ -11,9 +11,7 @@ import {
 } from "../../../proto/gen/batuta/survey_pb.ts";
 import { listOf } from "../../../resources/cluster/setting_syntax.ts";
 import { DoctorReason } from "../../../resources/reasons/doctor.ts";
-
-/** The name of the ConfigMap into which Cilium's chart writes its values. */
-export const CILIUM_CONFIG = "cilium-config";
+import { CILIUM_CONFIG } from "../network/cilium.ts";
 
 const TUNNEL_INTERFACE = "siderolink";
 const MAX_DEVICES = 64;

@@ -9,12 +9,14 @@
 
 import { create } from "@bufbuild/protobuf";
 import { type ListObjects, readCollection } from "../../../adapters/kubernetes/collections.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import {
   type ClusterSurveySpec,
   ClusterSurveySpecSchema,
 } from "../../../proto/gen/batuta/survey_pb.ts";
+import { describeNetwork, listNetworkObjects } from "../network/description.ts";
 import { detectPresets, tryList } from "../presets/detection.ts";
-import { CILIUM_CONFIG, readCilium } from "./cilium.ts";
+import { readCilium } from "./cilium.ts";
 import { readTools, TOOL_DEPLOYMENTS } from "./tools.ts";
 
 /** The result of {@linkcode surveyCluster}. */
@@ -31,19 +33,23 @@ export async function surveyCluster(
   last?: Survey,
   keepsTools = false,
 ): Promise<Survey> {
-  const [configMaps, deployments, { presets, unchecked }] = await Promise.all([
-    tryList(list, `/api/v1/configmaps?fieldSelector=metadata.name%3D${CILIUM_CONFIG}`),
+  const [ofNetwork, deployments, { presets, unchecked }] = await Promise.all([
+    listNetworkObjects(list).catch((error) => {
+      if (codeOf(error) === undefined) throw error;
+      return formatError(error);
+    }),
     keepsTools
       ? undefined
       : tryList(() => readCollection(list, TOOL_DEPLOYMENTS), TOOL_DEPLOYMENTS.path),
     detectPresets(list, last?.presets),
   ]);
   return create(ClusterSurveySpecSchema, {
-    cilium: typeof configMaps === "string" ? last?.cilium : readCilium(configMaps),
+    cilium: typeof ofNetwork === "string" ? last?.cilium : readCilium(ofNetwork),
+    network: typeof ofNetwork === "string" ? last?.network : describeNetwork(ofNetwork),
     tools: typeof deployments === "object" ? readTools(deployments) : last?.tools ?? [],
     presets,
     unchecked: {
-      ...typeof configMaps === "string" && { "Cilium's settings": configMaps },
+      ...typeof ofNetwork === "string" && { "the CNI's settings": ofNetwork },
       ...typeof deployments === "string" && { "upgrade tools and autoscalers": deployments },
       ...unchecked,
     },

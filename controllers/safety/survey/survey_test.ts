@@ -68,6 +68,6 @@ Deno.test("a subject that cannot be read is unchecked, and keeps its last value"
   strictEqual(codesOf(survey), "serious PodMTULowered");
   deepStrictEqual(survey.presets, ["longhorn"]);
   deepStrictEqual(listUnchecked(survey), [
-    "Cilium's settings, upgrade tools and autoscalers, rook-ceph, longhorn, cloudnative-pg: Forbidden",
+    "the CNI's settings, upgrade tools and autoscalers, rook-ceph, longhorn, cloudnative-pg: Forbidden",
   ]);
 });

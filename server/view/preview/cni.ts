@@ -2,10 +2,26 @@
 
 /** Predicts what the previewed manifest groups do to the CNI of a running cluster. @module */
 
-import { changesCni, findCniReplacement, holdsCni } from "../../../controllers/safety/risk/cni.ts";
+import type { Tree } from "../../../adapters/kubernetes/objects.ts";
+import { summarize } from "../../../controllers/safety/config_risk/summary.ts";
+import { describeNetwork } from "../../../controllers/safety/network/description.ts";
+import {
+  findNetworkRisks,
+  UNKNOWN_CNI,
+} from "../../../controllers/safety/config_risk/network_rules.ts";
+import {
+  changesCni,
+  cniObjectsOf,
+  findCniRisks,
+  hasApplied,
+  holdsCni,
+  readNetworkMachines,
+} from "../../../controllers/safety/risk/cni.ts";
 import { isSkipped } from "../../../controllers/safety/probes/results.ts";
 import type { TextOf } from "../../../controllers/safety/risk/pruning.ts";
-import { peekResource } from "../../../lib/cosi/typed.ts";
+import { findLoweredMtu, readCilium } from "../../../controllers/safety/survey/cilium.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
+import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import {
   KubernetesManifestGroup,
   KubernetesManifestGroupStatus,
@@ -14,14 +30,8 @@ import {
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { changesToTypes, type Effect, type PreviewContext, readerOf } from "./context.ts";
+import { refreshNetwork } from "./network.ts";
 import type { PredictedRisk } from "./risks.ts";
-import {
-  CILIUM_CONFIG,
-  findLoweredMtu,
-  readCilium,
-} from "../../../controllers/safety/survey/cilium.ts";
-import type { Reason } from "../../../lib/base/reason.ts";
-import { parseManifests } from "../../../lib/lang/yaml/manifests.ts";
 
 /** A group that changes a CNI, and whose change the probes test. */
 export interface CniChange {
@@ -30,16 +40,34 @@ export interface CniChange {
   readonly change: number;
 }
 
-/** Only a group with Cilium is parsed again. */
-function findMtuOfGroup(group: ManifestGroup, textOf: TextOf): Reason | undefined {
-  if (!holdsCni(group, textOf)) return undefined;
-  const text = textOf(group);
-  if (!text.includes(CILIUM_CONFIG)) return undefined;
-  const configMaps = parseManifests(text).filter(({ kind }) => kind === "ConfigMap");
-  return findLoweredMtu(readCilium(configMaps.map(({ object }) => object)));
+/** What the risk check leaves out: it compares with a running CNI, and knows only three. */
+async function listWarnings(
+  { before, after }: PreviewContext,
+  cluster: string,
+  objects: readonly Tree[],
+  isFirst: boolean,
+): Promise<string[]> {
+  const proposed = describeNetwork(objects);
+  if (proposed.cni === "") {
+    return [`Not checked: the CNI's ports and Services, because ${UNKNOWN_CNI}.`];
+  }
+  const running = isFirst ? await readNetworkMachines(cluster, readerOf(before)) : [];
+  const planned = isFirst && running.length === 0
+    ? listResources(after, ClusterMachineConfig, { [LABEL_CLUSTER]: cluster })
+      .map(({ spec }) => summarize(spec.data))
+      .map((config) => ({ config, isControlPlane: config.isControlPlane, addresses: [] }))
+    : [];
+  const machines = [...running, ...planned];
+  const faults = machines.some(({ isControlPlane }) => isControlPlane)
+    ? findNetworkRisks(proposed, undefined, machines)
+    : [];
+  return [
+    findLoweredMtu(readCilium(objects))?.message ?? [],
+    faults.map(({ reason, advice }) => `${reason.message}; ${advice}`),
+  ].flat().map((text) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`);
 }
 
-/** The risk of replacing Flannel, and the warning about a later change. */
+/** The risks of the manifests of a CNI, and the warning about their rollout. */
 export async function predictCni(
   context: PreviewContext,
   textOf: TextOf,
@@ -52,10 +80,13 @@ export async function predictCni(
     if (group === undefined) continue;
     const cluster = group.metadata.labels[LABEL_CLUSTER] ?? "";
     const status = peekResource(before, KubernetesManifestGroupStatus, ref.id);
-    const found = await findCniReplacement(group, status, textOf, readerOf(before));
+    if (!holdsCni(group, textOf)) continue;
+    const running = await refreshNetwork(context, cluster);
+    const found = await findCniRisks(group, status, textOf, readerOf(after));
     risks.push(...found.map((risk) => ({ risk, machines: [], cluster, change })));
-    const mtu = findMtuOfGroup(group, textOf);
-    if (mtu !== undefined) effects.push({ ref, text: `${mtu.message}.` });
+    const isFirst = !running?.cni && !hasApplied(status);
+    const warnings = await listWarnings(context, cluster, cniObjectsOf(group, textOf), isFirst);
+    effects.push(...warnings.map((text) => ({ ref, text })));
     if (!changesCni(group, status, textOf)) continue;
     const skipped = peekResource(after, ClusterMaintenance, cluster)?.spec.skippedProbes;
     const isProbed = !isSkipped("network", skipped);

@@ -47,6 +47,7 @@ import {
 } from "./context.ts";
 import { digestOf } from "./input_digest.ts";
 import { listLeftByTalos } from "./left_by_talos.ts";
+import { refreshNetwork } from "./network.ts";
 import type { PredictedRisk } from "./risks.ts";
 
 /** Members of one cluster with equal changed lines, or with the same error. */
@@ -75,6 +76,9 @@ interface Shared {
   readonly group: Difference | undefined;
   readonly config: Resource<typeof ClusterMachineConfig> | undefined;
 }
+
+/** The settings whose risks depend on the cluster's network. */
+const NETWORK_SETTINGS = /Network(?:Rule|DefaultAction)|Kube(?:Prism|Proxy|Span)|cluster\.proxy/i;
 
 const HAS_CORRECTIONS = "the diff includes corrections by this version of the server, " +
   "or an earlier reordering of documents, which running machines get only with a change of yours";
@@ -134,9 +138,15 @@ function groupOf(
 
 /** Runs after all configurations are generated, because some risks compare the members. */
 async function findRisks(
-  { before, after, pause }: PreviewContext,
+  context: PreviewContext,
   differences: readonly Difference[],
 ): Promise<PredictedRisk[]> {
+  const { before, after, pause } = context;
+  const ofNetwork = differences.filter(({ settings = [] }) =>
+    settings.some(({ id }) => NETWORK_SETTINGS.test(id))
+  );
+  const clusters = new Set(ofNetwork.map(({ cluster }) => cluster));
+  await Promise.all(clusters.values().map((cluster) => refreshNetwork(context, cluster)));
   const risks: PredictedRisk[] = [];
   for (const { cluster, change, members, error } of differences) {
     for (const member of error ? [] : members) {

@@ -101,12 +101,12 @@ export async function forecast(
   const answered = await withDryRuns(differences, ask);
   const admission = await predictProbeAdmission(context, answered, configs.patchText);
   const hooks = await tryNewHookJobs(context);
+  const workloads = await predictWorkloadRisks(context, answered);
   const all = [
     ...moves,
     ...await predictConfigEffects(context, answered, unseen),
     ...predictVerification(context, answered),
-    ...admission.effects,
-    ...hooks.effects,
+    ...[admission, hooks, workloads].flatMap(({ effects }) => effects),
     ...await predictHeldChanges(context),
     ...predictUrgentEffects(context, differences),
     ...differences.flatMap((each) => warningsOf(context, each)),
@@ -121,8 +121,7 @@ export async function forecast(
   const predicted = distinctByWeight(all);
   const joining = await checkJoining?.();
   predictedRisks.push(
-    ...[joining, pruning, installs, admission].flatMap((each) => each?.risks ?? []),
-    ...await predictWorkloadRisks(context, answered),
+    ...[joining, pruning, installs, admission, workloads].flatMap((each) => each?.risks ?? []),
   );
   for (const predict of RISK_PREDICTORS) predictedRisks.push(...await predict(context));
   const { risks, problems: refusedRisks } = await assessPredictions(context, predictedRisks);

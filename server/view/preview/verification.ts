@@ -21,7 +21,6 @@ import { needsCanaryReboot } from "../../../talos/config/effects/settings.ts";
 import { nameSettings } from "../../../talos/config/effects/warnings.ts";
 import { type Effect, type PreviewContext, stayingIn } from "./context.ts";
 import type { Difference } from "./differences.ts";
-import { ClusterSurvey } from "../../../resources/risk/cluster_survey.ts";
 
 type Answered = Difference & { readonly reboot: Reboot };
 
@@ -84,13 +83,7 @@ function predictProbes(context: PreviewContext, cluster: string, own: Answered[]
   const skips = `The change of ${names} is not fully tested: the cluster skips the probes ${
     off.join(", ")
   }.`;
-  const missesNodePorts = run.includes("connect") &&
-    peekResource(after, ClusterSurvey, cluster)?.spec.cilium?.replacesKubeProxy;
-  const nodePorts =
-    "NodePorts stay untested: Cilium translates them on the sending node. A health " +
-    "check with a url can test one from outside.";
   return [
-    ...missesNodePorts ? [{ ref, text: nodePorts }] : [],
     ...run.length === 0 ? [] : [{ ref, weight: Weight.NOTHING, text: tests }],
     ...off.length === 0 ? [] : [{ ref, text: skips }],
   ];

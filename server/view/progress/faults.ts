@@ -62,6 +62,7 @@ const NO_BLOCKER_OF_REMOVAL = codesOf(
   ...Object.values(UpgradeReason),
   ...Object.values(ConfigReason),
   MachineReason.MachineUnhealthy,
+  MachineReason.CNIFailing,
   MachineReason.CNIMissing,
   MachineReason.MachineNotUpgraded,
   RolloutReason.HealthGateFailed,

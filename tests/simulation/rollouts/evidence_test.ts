@@ -103,6 +103,21 @@ Deno.test("a policy that begins to refuse probe pods leaves a patch untested", a
   site.expect("it has reached one worker", site.workers.filter(hasPatch).length === 1);
 });
 
+Deno.test("a CNI that starts no pod for 90 seconds after each boot undoes no patch", async () => {
+  await using fixture = await startFixture(SMALL);
+  const { site, world } = fixture;
+  for (const host of world.probePods.hosts) {
+    let firstPodMs: number | undefined;
+    host.isCniStarting = () =>
+      JSON.stringify(host.documents()).includes(MARK) &&
+      world.nowMs - (firstPodMs ??= world.nowMs) < 90_000;
+  }
+  await patchCanary(fixture, REBOOTING);
+  await expectFinished(fixture);
+  await expectNoRollback(fixture, 4);
+  site.expect("both workers keep the patch", site.workers.every(hasPatch));
+});
+
 Deno.test("a time server that fails for all machines undoes no patch", async () => {
   await using fixture = await startFixture(SMALL);
   const { site } = fixture;
