@@ -26,7 +26,9 @@ import { type NodeMetadataCalls, nodeMetadataCalls } from "./node_metadata.ts";
 import {
   asQuery,
   listObjects,
+  listPages,
   type ObjectEvent,
+  readPage,
   watchObjects,
   type WatchOptions,
 } from "./watch.ts";
@@ -95,10 +97,10 @@ export interface KubernetesApi
       readonly onChange?: (() => void) | undefined;
     },
   ): Promise<NodeEvidence>;
-  /** With a name, only that Node is transferred. */
+  /** With a name, only that Node is transferred, and with a limit only the first ones. */
   listNodes(
     target: KubernetesTarget,
-    options?: CallOptions & { readonly name?: string },
+    options?: CallOptions & { readonly name?: string; readonly limit?: number },
   ): Promise<readonly KubernetesNode[]>;
   /** The object at a path; absent if it does not exist. */
   find(target: KubernetesTarget, path: string, options?: CallOptions): Promise<Tree | undefined>;
@@ -144,11 +146,12 @@ export function createKubernetesApi(caller: KubernetesCaller, clock: Clock): Kub
   return {
     health: (target, options) => checkReadiness(caller, target, options),
     readNodeEvidence: (target, query, options) => readNodeEvidence(caller, target, query, options),
-    listNodes: async (target, { name, ...options } = {}) => {
-      const query = name ? `fieldSelector=${encodeURIComponent(`metadata.name=${name}`)}&` : "";
-      return (await listObjects(caller, target, `/api/v1/nodes?${query}`, options)).objects.map(
-        readNode,
-      );
+    listNodes: async (target, { name, limit, ...options } = {}) => {
+      const query = name ? `?fieldSelector=${encodeURIComponent(`metadata.name=${name}`)}` : "";
+      const nodes = { path: `/api/v1/nodes${query}`, read: readNode };
+      if (limit === undefined) return await listPages(caller, target, nodes, options);
+      const page = await readPage(caller, target, asQuery(nodes.path), "", { ...options, limit });
+      return page.objects.map(readNode);
     },
     list: async (target, path, options) =>
       (await listObjects(caller, target, asQuery(path), options))

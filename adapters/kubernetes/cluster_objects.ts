@@ -80,6 +80,27 @@ const VOLUMES: Collection<ListedVolume> = {
   },
 };
 
+/** PersistentVolumeClaims as `NAMESPACE/NAME`, each with its volume. */
+export const CLAIMS: Collection<Readonly<Record<"claim" | "volume", string>>> = {
+  path: "/api/v1/persistentvolumeclaims",
+  isCached: true,
+  read: ({ metadata, spec }) => ({
+    claim: `${valueAt(metadata, "namespace")}/${valueAt(metadata, "name")}`,
+    volume: asText(valueAt(spec, "volumeName")),
+  }),
+};
+
+/** VolumeAttachments, which the API cannot select by node. */
+export const ATTACHMENTS: Collection<{ node: string; volume: string; isDeleted: boolean }> = {
+  path: "/apis/storage.k8s.io/v1/volumeattachments",
+  isCached: true,
+  read: ({ metadata, spec }) => ({
+    node: asText(valueAt(spec, "nodeName")),
+    volume: asText(valueAt(spec, "source", "persistentVolumeName")),
+    isDeleted: Boolean(valueAt(metadata, "deletionTimestamp")),
+  }),
+};
+
 /** PodDisruptionBudgets, whole except for their `managedFields` and annotations. */
 export const BUDGETS: Collection<Tree> = {
   path: "/apis/policy/v1/poddisruptionbudgets",

@@ -16,7 +16,7 @@ import type { CallOptions, KubernetesCaller } from "./caller.ts";
 import { type Collection, isSame, reducePage, sharing } from "./collections.ts";
 import { asText, asTree, type Tree } from "./objects.ts";
 import type { KubernetesTarget } from "./target.ts";
-import { asQuery, type Page, readPage, watchOnce } from "./watch.ts";
+import { asQuery, listPages, type Page, readPage, watchOnce } from "./watch.ts";
 
 /** A collection with fewer objects is listed for each read. */
 const MIN_CACHED = 100;
@@ -168,7 +168,8 @@ export class CollectionCache {
     collection: Collection<T>,
     options: CallOptions = {},
   ): Promise<readonly T[]> => {
-    if (!collection.isCached) return await this.#listOnce(target, collection, options);
+    const { caller } = this.#ports;
+    if (!collection.isCached) return await listPages(caller, target, collection, options);
     const informers = this.#informers.getOrInsert(collection, new Map()) as Map<
       string,
       Informer<T>
@@ -177,7 +178,6 @@ export class CollectionCache {
     const key = `${target.cluster} ${target.authority.crt}`;
     let informer = informers.get(key);
     if (informer === undefined) {
-      const { caller } = this.#ports;
       const first = await readPage(caller, target, asQuery(collection.path), "", options);
       if (first.next === "" && !mayLag(first.objects)) return reducePage(collection, first.objects);
       informer = informers.getOrInsertComputed(
@@ -189,29 +189,13 @@ export class CollectionCache {
     const objects = informer.read(target);
     if (mayLag(objects)) return objects;
     informer.stop.abort();
-    return await this.#listOnce(target, collection, options);
+    return await listPages(caller, target, collection, options);
   };
 
   close(): void {
     for (const informers of this.#informers.values()) {
       for (const { stop } of informers.values()) stop.abort();
     }
-  }
-
-  async #listOnce<T>(
-    target: KubernetesTarget,
-    collection: Collection<T>,
-    options: CallOptions,
-  ): Promise<T[]> {
-    const objects: T[] = [];
-    const path = asQuery(collection.path);
-    let next = "";
-    do {
-      const page = await readPage(this.#ports.caller, target, path, next, options);
-      for (const each of reducePage(collection, page.objects)) objects.push(each);
-      next = page.next;
-    } while (next !== "");
-    return objects;
   }
 }
 

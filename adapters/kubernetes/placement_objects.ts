@@ -195,8 +195,8 @@ function combine(
   merge: (left: number, right: number) => number,
 ): Amounts {
   const result = new Map<string, number>();
-  for (const [name, amount] of amounts.flatMap((each) => Object.entries(each))) {
-    result.set(name, merge(result.get(name) ?? 0, amount));
+  for (const each of amounts) {
+    for (const name in each) result.set(name, merge(result.get(name) ?? 0, each[name] ?? 0));
   }
   return Object.fromEntries(result);
 }

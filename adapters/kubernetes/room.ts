@@ -39,6 +39,8 @@ interface Answers {
 }
 
 const ANSWERS = new WeakMap<readonly PlacementNode[], Answers>();
+/** Listed pods share their equal fields. */
+const TEXTS = new WeakMap<object, string>();
 const ROOMS = new WeakMap<Placement, Room>();
 
 function nothingUsed(): number {
@@ -52,8 +54,13 @@ function answersOf(nodes: readonly PlacementNode[]): Answers {
   );
 }
 
+function textOf(value: object): string {
+  return TEXTS.getOrInsertComputed(value, JSON.stringify);
+}
+
 function keyOf({ tolerations, selectors, volumes }: Constraints, requests?: object): string {
-  return JSON.stringify([tolerations, selectors, volumes, requests]);
+  const ofVolumes = volumes.length > 0 ? JSON.stringify(volumes) : "";
+  return textOf(tolerations) + textOf(selectors) + ofVolumes + (requests ? textOf(requests) : "");
 }
 
 /** For each node, what keeps a pod off it whatever its size. */

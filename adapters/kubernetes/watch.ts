@@ -7,6 +7,7 @@ import { CodedError } from "../../lib/base/errors.ts";
 import { splitLines } from "../../lib/base/lines.ts";
 import { readText } from "../../lib/rpc/http1/client.ts";
 import { type CallOptions, type KubernetesCaller, SLOW_CALL_MS } from "./caller.ts";
+import { type Collection, reducePage } from "./collections.ts";
 import { asText, asTree, asTrees, parseTree, type Tree } from "./objects.ts";
 import { assertSuccess } from "./api_errors.ts";
 import type { KubernetesTarget } from "./target.ts";
@@ -46,7 +47,7 @@ export interface Page {
   readonly next: string;
 }
 
-type ListOptions = CallOptions & Pick<WatchOptions, "isFromCache">;
+type ListOptions = CallOptions & Pick<WatchOptions, "isFromCache"> & { readonly limit?: number };
 
 /** The path, ready for a further parameter. */
 export function asQuery(path: string): string {
@@ -59,14 +60,14 @@ export async function readPage(
   target: KubernetesTarget,
   path: string,
   token: string,
-  { isFromCache, ...options }: ListOptions,
+  { isFromCache, limit = PAGE, ...options }: ListOptions,
 ): Promise<Page> {
   const from = token
     ? `&continue=${encodeURIComponent(token)}`
     : isFromCache && "&resourceVersion=0";
   const reply = await caller.call(target, {
     method: "GET",
-    target: `${path}limit=${PAGE}${from || ""}`,
+    target: `${path}limit=${limit}${from || ""}`,
     // The API server compresses only large replies. The tunnel costs more CPU than decompression.
     headers: { "accept-encoding": "gzip" },
   }, { timeoutMs: SLOW_CALL_MS, ...options });
@@ -90,6 +91,23 @@ export async function listObjects(
     next = page.next;
     if (next === "") return { objects, version: page.version };
   }
+}
+
+/** Reads a collection, and reduces each page before it asks for the next. */
+export async function listPages<T>(
+  caller: Pick<KubernetesCaller, "call">,
+  target: KubernetesTarget,
+  collection: Collection<T>,
+  options: CallOptions,
+): Promise<T[]> {
+  const objects: T[] = [];
+  let next = "";
+  do {
+    const page = await readPage(caller, target, asQuery(collection.path), next, options);
+    for (const each of reducePage(collection, page.objects)) objects.push(each);
+    next = page.next;
+  } while (next !== "");
+  return objects;
 }
 
 /** Yields all objects and then each change, until the signal aborts. Throws when the API fails. */

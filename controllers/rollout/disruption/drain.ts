@@ -22,12 +22,12 @@ import { listedNames } from "../../../lib/base/words.ts";
 import { labelsMatch } from "../../../lib/cosi/state/label_query.ts";
 import { parseSelector } from "../../../lib/cosi/state/label_selector.ts";
 import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
+import { ATTACHMENTS, CLAIMS } from "../../../adapters/kubernetes/cluster_objects.ts";
+import { listerOf, readCollection } from "../../../adapters/kubernetes/collections.ts";
 import {
-  asText,
   isEvictedByDrain,
   type KubernetesPod,
   readPod,
-  valueAt,
 } from "../../../adapters/kubernetes/objects.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
@@ -45,7 +45,13 @@ export interface NodeReference {
 /** The Kubernetes calls of a drain. */
 export type DrainPort = Pick<
   KubernetesApi,
-  "setUnschedulable" | "listNodes" | "listLeavingPods" | "listPods" | "evict" | "list"
+  | "setUnschedulable"
+  | "listNodes"
+  | "listLeavingPods"
+  | "listPods"
+  | "evict"
+  | "list"
+  | "listReduced"
 >;
 
 /** One drain of a node. */
@@ -200,20 +206,17 @@ async function listUnusedAttachments(
   hasStorage: boolean,
   signal: AbortSignal,
 ): Promise<string[]> {
-  const attachments = await kubernetes
-    .list(cluster, "/apis/storage.k8s.io/v1/volumeattachments", { signal });
-  const attached = attachments.filter((each) => valueAt(each, "spec", "nodeName") === name)
-    .filter((each) => hasStorage || !valueAt(each, "metadata", "deletionTimestamp"))
-    .flatMap((each) => asText(valueAt(each, "spec", "source", "persistentVolumeName")) || []);
+  const list = listerOf(kubernetes, cluster, { signal });
+  const attached = (await readCollection(list, ATTACHMENTS))
+    .filter(({ node, volume, isDeleted }) => node === name && volume && (hasStorage || !isDeleted))
+    .map(({ volume }) => volume);
   if (attached.length === 0) return [];
 
   const claims = (await kubernetes.listPods(cluster, name, { signal }))
     .filter(({ phase }) => phase !== "Succeeded" && phase !== "Failed")
     .flatMap(({ namespace, claims }) => claims.map((claim) => `${namespace}/${claim}`));
   if (claims.length === 0) return attached;
-  const used = (await kubernetes.list(cluster, "/api/v1/persistentvolumeclaims", { signal }))
-    .filter(({ metadata }) =>
-      claims.includes(["namespace", "name"].map((key) => asText(valueAt(metadata, key))).join("/"))
-    ).map((claim) => valueAt(claim, "spec", "volumeName"));
+  const used = (await readCollection(list, CLAIMS)).filter(({ claim }) => claims.includes(claim))
+    .map(({ volume }) => volume);
   return attached.filter((volume) => !used.includes(volume));
 }

@@ -304,8 +304,10 @@ async function makeCall(
   if (node === undefined) return {};
   switch (call) {
     case "inspect": {
-      const nodes = await kubernetes.listNodes(node.cluster, { signal });
-      const found = nodes.find(({ name }) => name === node.name);
+      const isOwn = ({ name }: { readonly name: string }): boolean => name === node.name;
+      const nodes = await kubernetes.listNodes(node.cluster, { signal, limit: 2 });
+      const found = nodes.find(isOwn) ??
+        (await kubernetes.listNodes(node.cluster, { signal, name: node.name })).find(isOwn);
       if (found === undefined) return { ...enter(Step.READY, clock.nowMs()), ...WITHOUT_NODE };
       // A node that a user has cordoned stays cordoned afterwards.
       const cordoned = record.cordoned || !found.isUnschedulable;

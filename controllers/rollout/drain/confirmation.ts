@@ -20,6 +20,7 @@ import {
 import { type ListedPod, readListedPod } from "../../../adapters/kubernetes/listed_pod.ts";
 import type { FindObject } from "../../../adapters/kubernetes/node_workloads.ts";
 import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import { nextTick } from "../../../lib/base/tick.ts";
 import { limitConcurrency } from "../../../lib/base/concurrency_limit.ts";
 import {
   type ClusterDrainStatusSpec,
@@ -61,6 +62,8 @@ export async function gatherConfirmed<F extends DrainFacts>(
     readClusterPods(pods.list).then((each) => withScales(each, source.find, stored)).catch(asText);
   let facts = await gather(await read());
   while (typeof facts.cluster === "object" && pods.mayLag) {
+    // A plan of many workloads takes long, so other work goes first.
+    await nextTick();
     const [cluster, requests, plan] = [facts.cluster, facts.requests, planDrains(facts)];
     const result = await pods.confirm(facts, plan, cluster).catch(asText);
     if (typeof result === "string") return await gather(result);

@@ -64,6 +64,7 @@ import { type BudgetFacts, type Candidate, isGoverned } from "./budget_plan.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { isHookWait, lacksRolloutSlot } from "../../safety/guards/operation_ids.ts";
+import { NODES } from "../../../adapters/kubernetes/cluster_objects.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { listRebootFreeRequests } from "./reboot_free.ts";
 import { parallelismOf } from "./parallelism.ts";
@@ -76,7 +77,7 @@ import { CLUSTER_CHECK_INPUTS, findClusterChecks } from "../../safety/evidence/c
 
 /** The external dependencies of the budget. */
 export interface BudgetPorts {
-  readonly kubernetes: Pick<KubernetesApi, "list" | "listNodes">;
+  readonly kubernetes: Pick<KubernetesApi, "list" | "listReduced" | "listNodes">;
   readonly clock: Pick<Clock, "nowMs">;
 }
 
@@ -315,7 +316,10 @@ async function readDomains(
   signal: AbortSignal,
 ): Promise<Map<string, string>> {
   const target = await findKubernetesTarget(id, reader);
-  const nodes = target && await kubernetes.listNodes(target, { signal }).catch((error) => {
+  const listing = target &&
+    (kubernetes.listReduced?.(target, NODES, { signal }) ??
+      kubernetes.listNodes(target, { signal }));
+  const nodes = await listing?.catch((error) => {
     if (codeOf(error) === undefined || signal.aborted) throw error;
   });
   const ofNodes = new Map((nodes ?? []).map(({ name, labels }) => [name, labels[label]]));
