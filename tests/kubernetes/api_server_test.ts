@@ -17,6 +17,7 @@ import { issueKubernetesAdminCertificate } from "../../talos/config/secrets/cert
 import { createCa } from "../../talos/config/secrets/pki.ts";
 import { endChild } from "../support/child_process.ts";
 import { startApiServer } from "../support/api_server.ts";
+import { followsManyPods } from "./cached_pods.ts";
 import { installChart } from "./helm_chart.ts";
 import { taintsWaitingNodes } from "./rollout_taint.ts";
 import { hasProgram } from "../support/lab_server.ts";
@@ -194,6 +195,7 @@ Deno.test({
         }
         await taintsWaitingNodes(api, target);
       });
+      await t.step("many pods are listed once", () => followsManyPods(caller, target));
       await t.step({
         name: "the Helm chart installs (needs helm and kubectl)",
         ignore: !hasProgram("helm", "version") || !hasProgram("kubectl", "version", "--client"),
