@@ -30,6 +30,7 @@ const INTERFACE = [
   "drain/replicas.ts",
   "drain/requests.ts",
   "drain/rule.ts",
+  "drain/scales.ts",
   "disruption/drain.ts",
   "disruption/final_check.ts",
   "disruption/machine_node.ts",

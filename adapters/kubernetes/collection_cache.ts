@@ -13,13 +13,10 @@
 import type { Clock } from "../../lib/base/clock.ts";
 import { CodedError } from "../../lib/base/errors.ts";
 import type { CallOptions, KubernetesCaller } from "./caller.ts";
-import { type Collection, isSame, reducePage, sharing } from "./collections.ts";
+import { type Collection, isSame, mayLag, MIN_CACHED, reducePage, sharing } from "./collections.ts";
 import { asText, asTree, type Tree } from "./objects.ts";
 import type { KubernetesTarget } from "./target.ts";
 import { asQuery, listPages, type Page, readPage, watchOnce } from "./watch.ts";
-
-/** A collection with fewer objects is listed for each read. */
-const MIN_CACHED = 100;
 
 /** The API server ends each watch after this time. */
 const WATCH_SECONDS = 10;
@@ -35,11 +32,6 @@ const UNREAD_MS = 15 * 60_000;
 
 /** Bounds the effect of an API server whose watches omit changes, in ms. */
 const MAX_AGE_MS = 60 * 60_000;
-
-/** Whether the result of a read may come from the cache, and so lag behind the cluster. */
-export function mayLag(objects: readonly unknown[]): boolean {
-  return objects.length >= MIN_CACHED;
-}
 
 type Caller = Pick<KubernetesCaller, "call" | "stream">;
 

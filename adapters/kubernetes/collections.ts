@@ -40,6 +40,14 @@ export interface ListCalls {
   ): Promise<readonly T[]>;
 }
 
+/** A collection with fewer objects is listed for each read. */
+export const MIN_CACHED = 100;
+
+/** Whether the result of a read may come from the cache, and so lag behind the cluster. */
+export function mayLag(objects: readonly unknown[]): boolean {
+  return objects.length >= MIN_CACHED;
+}
+
 /** Lists the objects of one cluster. */
 export function listerOf(
   kubernetes: ListCalls,

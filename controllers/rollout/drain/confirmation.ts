@@ -10,11 +10,11 @@
 
 import { equals } from "@bufbuild/protobuf";
 import { PODS } from "../../../adapters/kubernetes/cluster_objects.ts";
-import { mayLag } from "../../../adapters/kubernetes/collection_cache.ts";
 import {
   type Collection,
   isSame,
   type ListObjects,
+  mayLag,
   readCollection,
 } from "../../../adapters/kubernetes/collections.ts";
 import { type ListedPod, readListedPod } from "../../../adapters/kubernetes/listed_pod.ts";
