@@ -65,6 +65,8 @@ export interface NodeWorkloads {
   readonly downElsewhere: readonly string[];
   /** The requested applications that have ready pods only on other nodes. */
   readonly readyElsewhere: readonly string[];
+  /** For an application that is unready here and has one ready pod elsewhere: when that became ready. */
+  readonly soleReadyMs: ReadonlyMap<string, number>;
 }
 
 /** Reads the object at an API path; `undefined` if there is none. */
@@ -113,7 +115,7 @@ export async function readNodeWorkloads(
     const { desiredNumberScheduled = 0, numberReady = 0 } = asTree(found?.status);
     if (2 * Number(numberReady) < Number(desiredNumberScheduled) - 1) downElsewhere.push(id);
   }
-  const { down, ready } = await readOtherReplicas(find, pods, applications);
+  const { down, ready, soleReadyMs } = await readOtherReplicas(find, pods, applications);
   return {
     node: placed,
     pressure: readPressure(node),
@@ -130,6 +132,7 @@ export async function readNodeWorkloads(
     pods,
     downElsewhere: [...downElsewhere, ...down],
     readyElsewhere: ready,
+    soleReadyMs,
   };
 }
 
@@ -137,19 +140,34 @@ async function readOtherReplicas(
   find: FindObject,
   pods: readonly NodePod[],
   applications: readonly string[],
-): Promise<Record<"down" | "ready", string[]>> {
+) {
   const unready = [...Map.groupBy(pods, ({ application }) => application)]
     .filter(([id, own]) => applications.includes(id) && !own.some(({ isReady }) => isReady));
   const down: string[] = [];
+  const soleReadyMs = new Map<string, number>();
   const ready: string[] = [];
   for (const [id, own] of unready.slice(0, MAX_OWNER_READS)) {
     const path = own[0]?.ownerPath;
-    const { replicas = 0, readyReplicas = 0 } = asTree(path && (await find(path))?.status);
+    const owner = asTree(path && await find(path));
+    const { replicas = 0, readyReplicas = 0 } = asTree(owner.status);
     // The other unready replicas may be on changed nodes too.
     if (Number(readyReplicas) === 0 && Number(replicas) > own.length) down.push(id);
     if (Number(readyReplicas) > 0) ready.push(id);
+    if (Number(readyReplicas) !== 1) continue;
+    const [sole, another] = (await listReplicas(find, id, owner)).filter(({ isReady }) => isReady);
+    if (sole && !another) soleReadyMs.set(id, sole.unreadySinceMs);
   }
-  return { down, ready };
+  return { down, ready, soleReadyMs };
+}
+
+async function listReplicas(find: FindObject, id: string, { spec }: Tree): Promise<NodePod[]> {
+  const [namespace] = id.split("/").map(encodeURIComponent);
+  const labels = Object.entries(asTree(valueAt(spec, "selector", "matchLabels")));
+  const selector = encodeURIComponent(labels.map((label) => label.join("=")).join());
+  const path = `/api/v1/namespaces/${namespace}/pods?resourceVersion=0&labelSelector=${selector}`;
+  return asTrees((await find(path))?.items)
+    .filter((pod) => !valueAt(pod, "metadata", "deletionTimestamp"))
+    .map((pod) => readNodePod(pod, {}, [])).filter(({ application }) => application === id);
 }
 
 /** Until a DaemonSet's pod is scheduled, only its affinity names its node. */

@@ -47,7 +47,7 @@ async function evidenceOf(world: World, baseline: Subject["baseline"]) {
     Promise.resolve(
       path.endsWith("/shop/replicasets/web-1")
         ? { status: { replicas: 5, readyReplicas } }
-        : { items },
+        : { items: path.includes("/namespaces/shop/pods") ? pods : items },
     );
   const outcomes = { diagnostics: [], controllers: [], nodeSettings: [], staleAddresses: [] };
   const components = { ...fakeComponents(false), nodename: "a", registersNode: true, outcomes };
@@ -184,6 +184,20 @@ Deno.test("a failing readiness probe has a minute only while other replicas are 
     await secondsOf({ pods: [...web({ status: UNREADY }), ...all], readyReplicas: 0 }),
     30,
   );
+});
+
+Deno.test("a former leader may return as an unready standby, if another replica has taken over", async () => {
+  const beside = (status: Tree, readyAt: number, readyReplicas = 1): Promise<string> => {
+    const conditions = [{ type: "Ready", status: "True", lastTransitionTime: at(readyAt) }];
+    const pods = [podOf("one", "a", { status }), podOf("two", "b", { status: { conditions } })];
+    return found({}, { pods, readyReplicas });
+  };
+  strictEqual(await beside(UNREADY, 1_010), "");
+  match(await beside(UNREADY, 990), /^pod/, "the other replica was ready before");
+  match(await beside(UNREADY, 1_010, 2), /^pod/, "several replicas are ready at once");
+  match(await beside(CRASHING, 1_010), /^pod/);
+  const containerStatuses = [{ lastState: { terminated: { finishedAt: at(1_100) } } }];
+  match(await beside({ ...UNREADY, containerStatuses }, 1_010), /^pod/, "it keeps exiting");
 });
 
 Deno.test("an outage elsewhere is no fault, and an unchanged node costs no list of all pods", async () => {

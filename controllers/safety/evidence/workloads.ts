@@ -85,7 +85,7 @@ function isApplication({ application, phase }: NodePod): boolean {
 
 /** The applications that worked on the node, and have only unready pods there now. */
 export function findUnready(
-  { pods, node, downElsewhere, readyElsewhere }: NodeWorkloads,
+  { pods, node, downElsewhere, readyElsewhere, soleReadyMs }: NodeWorkloads,
   { before, ranBefore, isControlPlane, machineMs }: WorkloadContext,
 ): Fault[] {
   // A pod may need another that was evicted, and that can return only after the uncordon.
@@ -97,6 +97,7 @@ export function findUnready(
     const own = pods.filter((pod) => isApplication(pod) && pod.application === item);
     const pod = own.find(hasHadTime);
     if (pod === undefined || own.some(({ isReady }) => isReady)) return [];
+    if (own.every((each) => isStandby(each, soleReadyMs.get(item), before))) return [];
     const isDown = downElsewhere.includes(item);
     // A new pod may start on no node. Only the drain rule can compare it with another new one.
     const isInconclusive = isDown || !ranBefore(pod) || awaitsProbe(pod, machineMs);
@@ -106,6 +107,21 @@ export function findUnready(
     const hasReadyReplicas = pod.reason === "" && readyElsewhere.includes(item);
     return { item, message, isInconclusive, isStarting, hasReadyReplicas };
   });
+}
+
+/**
+ * Whether a pod is a former leader: it runs without an error, and the only ready replica has become
+ * ready since the baseline. The survivor of two replicas that both worked was ready before.
+ */
+function isStandby(
+  { phase, reason, crashedMs, unreadySinceMs }: NodePod,
+  successorMs: number | undefined,
+  { scheduling }: OutcomeBaseline,
+): boolean {
+  const sinceMs = scheduling?.takenMs || unreadySinceMs - WORKLOAD_START_MS;
+  // A leader exits when it loses its lease, but not again afterwards.
+  return successorMs !== undefined && successorMs > sinceMs && phase === "Running" &&
+    reason === "" && crashedMs <= successorMs + MIN_AGE_MS;
 }
 
 /** Records what lets the scheduler put the present pods on a node. */
