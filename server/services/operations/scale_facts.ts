@@ -19,7 +19,7 @@ import {
   ClusterMachineStatus,
 } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
-import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { ANNOTATION_REPLACE, LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import type { Inventory } from "../../../resources/templates/free_machines.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMachineRequestStatus } from "../../../resources/provider/machine_request.ts";
@@ -74,8 +74,13 @@ export async function readInventory(
     mayTake && spec.cluster === "" && state.peek(refOf(MachineSetNode, metadata.id)) === undefined
   );
   const unavailable = new Map<string, string>();
+  const successors = new Set(
+    state.snapshot(MachineSetNode).map(({ metadata }) => metadata.annotations[ANNOTATION_REPLACE]),
+  );
   for (const machine of machines) {
-    unavailable.set(machine.metadata.id, await whyNotFree(machine, {}, readerOf(state)) ?? "");
+    const { id } = machine.metadata;
+    const cause = await whyNotFree(machine, {}, readerOf(state));
+    unavailable.set(id, cause ?? (successors.has(id) ? "reserved for a replacement" : ""));
   }
   const nameOf = ({ spec }: Resource<typeof MachineStatus>) => spec.network?.hostname ?? "";
   return {

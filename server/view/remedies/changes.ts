@@ -25,7 +25,12 @@ import { keyOfChange } from "../../../resources/rollout/machine_rollouts.ts";
 import { latestRollouts } from "../../../resources/rollout/participants.ts";
 import { talosMinor } from "../../../lib/lang/version.ts";
 import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
-import { listSuspectRollouts, listWaitingRollouts } from "./suspect_changes.ts";
+import {
+  hasFailedToJoin,
+  listFailingRollouts,
+  listSuspectRollouts,
+  listWaitingRollouts,
+} from "./suspect_changes.ts";
 import { isConnected } from "../fleet/row.ts";
 import { MAX_COMMANDS, type Situation } from "./situation.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
@@ -70,16 +75,23 @@ function undo({ cluster }: Situation, rollouts: readonly RolloutSpec[]): Remedy[
 
 /** Undoes the changes that have failed on the machines. No undo reaches a disconnected one. */
 export function undoSuspects(situation: Situation): Remedy[] {
-  const keys = new Set(
-    situation.machines.filter(isConnected).slice(0, MAX_COMMANDS)
-      .flatMap(({ id }) => listSuspectRollouts(situation.reader, id))
-      .map(({ change }) => keyOfChange(change)),
-  );
-  if (keys.size === 0) return [];
-  return undo(
-    situation,
-    listRollouts(situation).filter(({ change }) => keys.has(keyOfChange(change))),
-  );
+  const { reader, isOverdue } = situation;
+  const machines = situation.machines.filter(isConnected).slice(0, MAX_COMMANDS);
+  const suspects = machines.flatMap(({ id }) => listSuspectRollouts(reader, id));
+  // A patch that has reached a broken machine is no suspect, but may keep it from recovering.
+  const records = suspects.length === 0 && isOverdue
+    ? machines.flatMap(({ id }) => listFailingRollouts(reader, id))
+    : suspects;
+  if (records.length > 0) {
+    return undoByKeys(
+      situation,
+      records.map(({ change }) => keyOfChange(change)),
+    );
+  }
+  // A new machine starts with every change, also with one that no canary has passed.
+  return machines.some((machine) => hasFailedToJoin(reader, machine))
+    ? undo(situation, listRollouts(situation).filter(({ ended }) => ended === undefined))
+    : [];
 }
 
 /** Undoes the rollouts that a failure holds, even if the failed machine has left. */

@@ -150,6 +150,19 @@ export function cancelRemovals({ machines }: Situation): Remedy[] {
   );
 }
 
+/** Keeps the machines that still wait for their successors. */
+export function cancelReplacements({ machines }: Situation): Remedy[] {
+  return machines.filter(({ flags, canBeKept }) => flags & MachineFlag.REPLACING && !canBeKept)
+    .filter(isConnected).slice(0, MAX_COMMANDS).map((machine) =>
+      commandRemedy(
+        `Cancel the replacement of ${namesOf(machine)}.`,
+        ["machine", "replace", machine.id, "--cancel"],
+        { loss: "change", loses: "the replacement; the command asks before it wipes a successor" },
+        [machine],
+      )
+    );
+}
+
 /** Raises the size of a machine set to the number of its machines. */
 export function keepSurplus({ reader, ref, cluster }: Situation): Remedy[] {
   const nodes = listResources(reader, MachineSetNode, { [LABEL_MACHINE_SET]: ref.id })

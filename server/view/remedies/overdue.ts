@@ -7,7 +7,7 @@ import { commandRemedy, type Loss, type Remedy } from "../../../resources/reason
 import { ProgressDeadlineStatus } from "../../../resources/rollout/rollout.ts";
 import { undoByKeys } from "./changes.ts";
 import { endDrains, repairMachines } from "./machines.ts";
-import { cancelRemovals, releaseLeaving } from "./membership.ts";
+import { cancelRemovals, cancelReplacements, releaseLeaving } from "./membership.ts";
 import type { Situation } from "./situation.ts";
 
 const REBOOTS: Loss = { loss: "change", loses: "the remaining reboots" };
@@ -32,6 +32,7 @@ export async function adviseOverdue(situation: Situation): Promise<Remedy[]> {
     ...isRebooting ? [commandRemedy("Cancel the reboots.", cancelReboots, REBOOTS)] : [],
     ...endDrains(forMachinesOf("drain")),
     ...cancelRemovals(leaving),
+    ...cancelReplacements(leaving),
     ...await releaseLeaving(leaving),
   ];
 }

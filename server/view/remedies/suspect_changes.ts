@@ -21,6 +21,10 @@ import {
   isUnfinished,
 } from "../../../resources/rollout/machine_rollouts.ts";
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { ANNOTATION_WAS_READY } from "../../../resources/labels.ts";
+import { MachineReason } from "../../../resources/reasons/machine.ts";
+import type { Row } from "../fleet/row.ts";
 
 /** The desired changes that have failed on a machine, or else those that it is verifying. */
 export function listSuspectRollouts(state: StateView, machine: string): MachineRollout[] {
@@ -35,6 +39,19 @@ export function listSuspectRollouts(state: StateView, machine: string): MachineR
   );
   const failed = desired.filter(hasFailed);
   return failed.length > 0 ? failed : desired.filter(({ phase }) => phase === Phase.VERIFYING);
+}
+
+/** The desired changes with which a machine fails, whatever has caused that. */
+export function listFailingRollouts(state: StateView, machine: string): MachineRollout[] {
+  const all = peekResource(state, MachineRolloutStatus, machine)?.spec.rollouts ?? [];
+  return all.filter((each) => !each.isSuperseded && isFailing(each) && !isUndo(each, all));
+}
+
+/** Whether a machine is unhealthy, and has never been ready in its cluster. */
+export function hasFailedToJoin(state: StateView, { id, cause }: Row): boolean {
+  const member = peekResource(state, ClusterMachineStatus, id)?.metadata;
+  return cause?.code === MachineReason.MachineUnhealthy.code && member !== undefined &&
+    !(ANNOTATION_WAS_READY in member.annotations);
 }
 
 /** The desired changes that a machine has not received, except for the undo of a failed one. */

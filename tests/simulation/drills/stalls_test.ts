@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+// Operations that stall for a cause that no check could prove, and the remedies that end them.
+
+import { match, ok, strictEqual } from "node:assert/strict";
+import { draftOf } from "../../../lib/cosi/typed.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { ANNOTATION_REPLACE } from "../../../resources/labels.ts";
+import type { Remedy } from "../../../resources/reasons/remedy.ts";
+import { splitWords } from "../../../soulstack/hosts/ini.ts";
+import { type Fixture, startFixture } from "../world/fixture.ts";
+import { listFaults } from "../world/health.ts";
+import { MINUTE_MS } from "../world/site.ts";
+
+/** Waits until `explain` prints a remedy whose command or description matches. */
+async function awaitRemedy(fixture: Fixture, text: RegExp, minutes: number): Promise<Remedy> {
+  for (let minute = 0;; minute += 2) {
+    await fixture.wait(2);
+    const { output } = await fixture.runQuietly(["explain", "one", "-o", "json"]);
+    const problems: { remedies: Remedy[] }[] = JSON.parse(output).problems;
+    const found = problems.flatMap(({ remedies }) => remedies)
+      .find(({ command, description }) => text.test(command || description));
+    if (found !== undefined) return found;
+    fixture.site.expect(`explain prints ${text}: ${output}`, minute < minutes);
+  }
+}
+
+async function follow(fixture: Fixture, { command }: Remedy): Promise<void> {
+  await fixture.run(splitWords(command).slice(2));
+  await fixture.site.until(
+    "the cluster recovers",
+    () => listFaults(fixture).length === 0,
+    30 * MINUTE_MS,
+  );
+}
+
+Deno.test("a patch that breaks a new control plane before any canary can be undone", async () => {
+  await using fixture = await startFixture({ workers: 1, spares: 1 });
+  await fixture.ctl("rollout pause one");
+  await fixture.patch(
+    "flag",
+    "cluster: {etcd: {extraArgs: {no-such-flag: x}}}",
+    "--set control-planes --no-wait",
+  );
+  await fixture.ctl("cluster scale one --control-planes 4 --no-wait");
+  fixture.size.controlPlanes++;
+  const undo = await awaitRemedy(fixture, /rollout undo/, 20);
+  await fixture.ctl("rollout resume one --no-wait");
+  await follow(fixture, undo);
+});
+
+Deno.test("a bad patch that reaches a broken machine can be undone after the deadline", async () => {
+  await using fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 0 });
+  await fixture.ctl("cluster set one --progress-deadline 5m");
+  fixture.crashKubelet("worker-1");
+  await fixture.wait(2);
+  const patch = 'machine: {udev: {rules: ["1"]}, kubelet: {extraArgs: {no-such-flag: x}}}';
+  await fixture.patch("flag", patch, "--set workers");
+  await follow(fixture, await awaitRemedy(fixture, /rollout undo/, 20));
+});
+
+Deno.test("a scale-up leaves the successor of a paused replacement alone", async () => {
+  await using fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 1 });
+  await fixture.ctl("rollout pause --all");
+  await fixture.ctl("machine replace worker-1 --with spare-1 --no-wait");
+  const { outcome, output } = await fixture.run(splitWords("cluster scale one --workers 3"));
+  strictEqual(outcome, "failed");
+  match(output, /1 reserved for a replacement/);
+});
+
+Deno.test("a replacement whose successor was taken can be canceled after the deadline", async () => {
+  await using fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 1 });
+  await fixture.ctl("cluster set one --progress-deadline 5m");
+  const { metadata, spec } = fixture.world.get(MachineSetNode, fixture.machine("worker-1").id);
+  const annotations = { [ANNOTATION_REPLACE]: fixture.machine("worker-2").id };
+  await fixture.world.state.update(draftOf(MachineSetNode, metadata, { spec, annotations }));
+  await follow(fixture, await awaitRemedy(fixture, /machine replace .* --cancel/, 20));
+  await fixture.wait(1);
+  ok(!fixture.site.waitCodes.includes("ProgressDeadlineExceeded"));
+});
