@@ -194,6 +194,8 @@ async function readMembers(
   let leader = "";
   for (const member of survey.members) {
     const [target, status] = [survey.alive.get(member.id), survey.statuses?.get(member.id)];
+    // A learner has no vote, and the machine that has left it may need a writable etcd to go.
+    if (member.isLearner && !status && polled?.alarms.length) continue;
     if (!target || !status) return `etcd member ${memberName(member)} does not answer`;
     if (member.isLearner) return `the etcd member on ${target.machineId} is still a learner`;
     if (!status.alarms) return `the etcd member on ${target.machineId} does not list its alarms`;

@@ -249,3 +249,12 @@ Deno.test("nothing is compacted or disarmed for an alarm that ended while the ru
   site.etcd.learners = "";
   deepStrictEqual([await site.pass(120), site.history.calls], ["", 0]);
 });
+
+Deno.test("a full etcd is recovered beside a learner that does not answer", async () => {
+  const site = createSite();
+  site.etcd.learners = site.etcd.silent = "c";
+  strictEqual(await site.pass(120), "", "without an alarm, the run waits for the learner");
+  site.fill(0.3 * GIB);
+  await site.pass(300);
+  deepStrictEqual(site.etcd.alarms, []);
+});
