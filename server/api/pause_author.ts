@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Records who has paused a rollout, a cluster or all clusters, whatever the client has sent. @module */
+/** Records who has paused a rollout, a cluster, all clusters or a git source, whatever the client has sent. @module */
 
 import {
   type DescMessage,
@@ -19,6 +19,7 @@ import {
   MaintenancePauseSchema,
 } from "../../proto/gen/batuta/maintenance_pb.ts";
 import { nameOf } from "../../resources/auth/names.ts";
+import { GitSource } from "../../resources/git_sources/git_source.ts";
 import {
   ClusterMaintenance,
   ClusterRolloutControl,
@@ -34,6 +35,7 @@ type Signer = (draft: ResourceDraft, state: StateView, author: string) => Resour
 
 const SIGNERS: ReadonlyMap<string, Signer> = new Map([
   signerOf(ClusterMaintenance, ({ pause }) => [["", pause]]),
+  signerOf(GitSource, ({ pause }) => [["", pause]]),
   signerOf(GlobalPause, ({ pause }) => [["", pause]]),
   signerOf(
     ClusterRolloutControl,

@@ -11,7 +11,7 @@ import { startSourceFleet } from "./testing_fleet.ts";
 
 const CLASS = "metadata: {type: MachineClasses.omni.sidero.dev, id: x}\nspec: {matchlabels: [x]}\n";
 
-Deno.test("a paused source names its pause, and is applied again after the end", async () => {
+Deno.test("a paused source names its pause with its real author, and is applied again after the end", async () => {
   await using fleet = await startSourceFleet();
   const pauseUntil = (year: number) => {
     const pause = { author: "ann", reason: "sale", until: timestampFromMs(Date.UTC(year)) };
@@ -19,7 +19,7 @@ Deno.test("a paused source names its pause, and is applied again after the end",
   };
   await pauseUntil(2999);
   equal(await fleet.push({ "x.yaml": CLASS }), "GitSourceSuspended");
-  match(fleet.status().message, /paused by ann until 2999-01-01T00:00:00Z: sale$/);
+  match(fleet.status().message, /paused by admin@example.com until 2999-01-01T00:00:00Z: sale$/);
   equal(peekResource(fleet.state, MachineClass, "x"), undefined);
   equal(await pauseUntil(2001), "Synced");
   ok(peekResource(fleet.state, MachineClass, "x"));
