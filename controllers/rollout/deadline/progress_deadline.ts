@@ -33,6 +33,7 @@ import {
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
+import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
@@ -57,6 +58,7 @@ const STARTS = {
   members: unread(narrowedMany(ClusterMachineStatus, LABEL_CLUSTER, (spec) => spec?.isRemoved)),
   disruptions: unread(narrowedMany(MachineDisruption, LABEL_CLUSTER, (spec) => spec?.purpose)),
   status: unread(narrowed(ClusterStatus, (spec) => [spec?.machines?.requested, spec?.ready])),
+  kubernetes: unread(one(KubernetesUpgradeStatus)),
   waves: WAVES,
 };
 

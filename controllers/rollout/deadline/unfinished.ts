@@ -25,6 +25,8 @@ import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { memberStateOf, staysInCluster } from "../../../resources/cluster/member_state.ts";
 import type { RolloutKind } from "../../../resources/cluster/operation_kinds.ts";
+import { manifestStepOf } from "../../../resources/kubernetes/manifest_step.ts";
+import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";
 import {
   ANNOTATION_REPLACE,
   ANNOTATION_WAS_READY,
@@ -61,7 +63,7 @@ export interface Task {
 /** An operation with at least one task. */
 export interface UnfinishedOperation {
   readonly key: string;
-  readonly kind: RolloutKind | "join" | "leave" | "restore" | "drain" | "staged";
+  readonly kind: RolloutKind | "join" | "leave" | "restore" | "drain" | "staged" | "manifests";
   /** For a sentence. It has no name of a patch, which the Reader role may not see. */
   readonly name: string;
   readonly rollout?: string | undefined;
@@ -107,7 +109,7 @@ export function listUnfinished(given: OperationFacts): UnfinishedOperation[] {
   if (metadata.phase !== "running") return [deletion(facts)];
   const rollouts = readRollouts(state, metadata.id).filter(({ isOpen }) => isOpen);
   const own = [
-    ...[restore, join, removal, drains].map((read) => read(facts)),
+    ...[restore, join, removal, drains, manifests].map((read) => read(facts)),
     ...rollouts.map((each) => rollout(each, facts)),
   ].filter(({ tasks }) => tasks.length > 0);
   return own.length > 0 ? own : stagedUpgrade(facts);
@@ -263,4 +265,11 @@ function drains(facts: OperationFacts): UnfinishedOperation {
     return [{ id, machine: id, step, ...holding(hold, step === DisruptionStep.QUEUED) }];
   });
   return { key: "drain", kind: "drain", name: "draining machines", tasks };
+}
+
+/** The last step of a Kubernetes upgrade, until the comparison has ended or has called for a person. */
+function manifests({ state, cluster }: OperationFacts): UnfinishedOperation {
+  const step = manifestStepOf(peekResource(state, KubernetesUpgradeStatus, cluster.metadata.id));
+  const tasks = step === "checking" || step === "unknown" ? [{ id: "cluster", step: 0 }] : [];
+  return { key: "manifests", kind: "manifests", name: "comparing the bootstrap manifests", tasks };
 }

@@ -9,6 +9,7 @@ import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
+import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
 import { ProviderReason } from "../../../resources/reasons/provider.ts";
@@ -36,6 +37,7 @@ const CAN_STALL = codesOf(
   BackupReason.EtcdRestoreInProgress,
   BackupReason.EtcdRestoredWithoutMachines,
   BackupReason.EtcdRestoreWaitingForMachines,
+  KubernetesReason.BootstrapManifestsUnknown,
   ResourceReason.ForeignFinalizer,
 );
 

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { createHash, X509Certificate } from "node:crypto";
+import { createHash } from "node:crypto";
 import { systemClock } from "../../../lib/base/clock.ts";
 import { clusterSecretsController } from "../../../controllers/clusters/cluster_secrets.ts";
 import { talosConfigController } from "../../../controllers/clusters/talos_config.ts";
@@ -47,17 +47,16 @@ import {
   SecretRotation,
 } from "../../../resources/rotation/rotation.ts";
 import { TalosConfig } from "../../../resources/talos/talos_session.ts";
-import { isIssuedBy } from "../../../lib/rpc/stream/client_certificate.ts";
 import { createTeardownPort } from "../../../server/start/teardown_port.ts";
 import {
   bundleOfSecrets,
   type RotatableCa,
   trustedCaPem,
 } from "../../../talos/config/secrets/bundle.ts";
-import type { TalosCredentials } from "../../../talos/target.ts";
 import type { SimulationResult } from "../simulation.ts";
 import { VirtualClock } from "../virtual_clock.ts";
 import { CLUSTER, CrashingServer, firstSecrets } from "./crashing_server.ts";
+import { acceptsClient } from "../world/trust.ts";
 
 interface Party {
   readonly issuer: string;
@@ -136,7 +135,7 @@ async function begin(server: CrashingServer, members: Members): Promise<void> {
       teardown: createTeardownPort(server.state),
       visit: ({ machineId, credentials }) =>
         server.call(() => {
-          if (!acceptsClient(server, members.get(machineId)?.uses?.os, credentials)) {
+          if (!acceptsClient(members.get(machineId)?.uses?.os, credentials, server.clock.nowMs())) {
             throw new Error("refused");
           }
           return { [Symbol.dispose]() {} };
@@ -232,15 +231,6 @@ function activate({ chance }: CrashingServer, members: Members, id: string, memb
   member.uses = { ...told, os };
 }
 
-function acceptsClient(
-  { clock }: CrashingServer,
-  machine?: Party,
-  client?: TalosCredentials,
-): boolean {
-  return machine !== undefined && client !== undefined && client.ca.includes(machine.issuer) &&
-    isIssuedBy(new X509Certificate(client.crt), machine.trusts, clock.nowMs());
-}
-
 /** Checks that the server and all machines trust each other, and returns their CAs. */
 function checkTrust(server: CrashingServer, members: Members): Party[] {
   const [secrets, config] = [server.find(ClusterSecret), server.find(TalosConfig)];
@@ -248,7 +238,7 @@ function checkTrust(server: CrashingServer, members: Members): Party[] {
   const bundle = bundleOfSecrets(secrets.spec);
   const running = [...members.values()].flatMap(({ uses }) => uses ?? []);
   server.require(
-    running.every(({ os }) => acceptsClient(server, os, credentialsOf(config))),
+    running.every(({ os }) => acceptsClient(os, credentialsOf(config), server.clock.nowMs())),
     "the server is locked out",
   );
   return AUTHORITIES.flatMap((name) => {

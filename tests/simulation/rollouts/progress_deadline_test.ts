@@ -248,6 +248,30 @@ Deno.test("the deadline ends the creation of a cluster, and names its cause", as
   match(text, /^Action required: all load balancer ports[^]*made no progress for 30m/);
 });
 
+Deno.test("the deadline covers the last step of a Kubernetes upgrade, and names its error", async () => {
+  await using fixture = await startFixture(SMALL);
+  await fixture.ctl("cluster set one --progress-deadline 10m");
+  fixture.world.rendersManifests = false;
+  await fixture.ctl("cluster upgrade one --kubernetes 1.35.1 --no-wait");
+  await callsWithin(fixture, 30);
+  match(
+    (await explain(fixture)).text,
+    /^Action required: .*has not rendered them yet[^]*bootstrap manifests made no progress for 10m/,
+  );
+  fixture.world.rendersManifests = true;
+  await fixture.site.until("the call ends", () => !isLate(fixture), 3 * MINUTE_MS);
+  await staysQuiet(fixture, 15);
+});
+
+Deno.test("a rotation of the Talos CA ends, and leaves only the new CA", async () => {
+  await using fixture = await startFixture(SMALL);
+  const listTrusted = () => fixture.world.machines.map(({ config }) => config?.talosTrust.trusts);
+  const [old = ""] = listTrusted();
+  await fixture.ctl("cluster rotate one talos-ca");
+  strictEqual(new Set(listTrusted()).size, 1);
+  ok(listTrusted().every((trusted) => trusted && !trusted.includes(old)));
+});
+
 /** What each command needs to stall in a stuck cluster. */
 const COMMANDS: Readonly<Record<string, (fixture: Fixture) => unknown>> = {
   "cluster upgrade one --talos 1.13.10": () => {},

@@ -57,9 +57,10 @@ export async function startOperation(site: Site): Promise<void> {
   await user.run("resume --now", ["rollout", "resume", `${CLUSTER}/config`, "--now"]);
 }
 
-async function rotateCa({ user }: Site): Promise<void> {
+async function rotateCa({ world, user }: Site): Promise<void> {
   user.hasRotatedCa = true;
-  await user.run("rotate the CA", ["cluster", "rotate", CLUSTER, "kubernetes-ca", "--no-wait"]);
+  const authority = world.chance.pick(["kubernetes-ca", "talos-ca"]);
+  await user.run("rotate the CA", ["cluster", "rotate", CLUSTER, authority, "--no-wait"]);
 }
 
 async function stagePatch({ world, user }: Site): Promise<void> {

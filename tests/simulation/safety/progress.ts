@@ -37,14 +37,17 @@ export function listUnfinished({ world, user, ledger, hooks, backups }: Site): s
     String(config?.hostEntries.toSorted()) !== addresses;
   const isDrained = (id: string): boolean =>
     machines.some((each) => each.id === id && user.wantsDrained(each));
-  const issuingCa = user.staying(true)[0]?.config?.issuingCa;
+  const { issuingCa, talosTrust } = user.staying(true)[0]?.config ?? {};
   const unfinished = machines.flatMap((machine) => {
     const { id, components, isControlPlane, isMember } = machine;
     const [entry, node] = [user.nodeOf(machine), nodes.get(id)];
     const hasVersion = machine.version === version && machine.installed === version;
     const images = Object.values(machine.config?.images ?? {});
-    // Rollouts leave out a machine that the user has switched off for its maintenance.
-    if (machine.isSwitchedOff && user.outOfService.has(machine) && entry?.phase === "running") {
+    // Rollouts leave out a machine that is out of service and down.
+    if (
+      (machine.isSwitchedOff || machine.isHung) && user.outOfService.has(machine) &&
+      entry?.phase === "running"
+    ) {
       return [];
     }
     const problem = entry === undefined
@@ -57,7 +60,8 @@ export function listUnfinished({ world, user, ledger, hooks, backups }: Site): s
         !hasVersion && "lacks the Talos version" ||
         !images.every((image) => image.endsWith(user.kubernetes.wanted)) &&
           "lacks the Kubernetes version" ||
-        machine.config?.authorities !== issuingCa && "is in a CA rotation" ||
+        (machine.config?.authorities !== issuingCa ||
+            machine.config?.talosTrust.trusts !== talosTrust?.issuer) && "is in a CA rotation" ||
         user.requestOf(machine) === Purpose.REBOOT && "has not finished its reboot" ||
         // A machine without power is an outage, and no operation.
         !machine.isDead && !machine.isSwitchedOff && (

@@ -17,6 +17,7 @@ import type { World } from "../world/world.ts";
 import { observeCluster } from "./watches.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { BAD_RELEASES } from "../world/versions.ts";
+import { acceptsClient } from "../world/trust.ts";
 
 /** The beginnings of the names of the controllers that do not run. A new controller runs by default. */
 const LEFT_OUT = [
@@ -49,7 +50,6 @@ const LEFT_OUT = [
   "kubernetes.Manifest",
   "kubernetes.Node",
   "kubernetes.Services",
-  "kubernetes.UpgradeManifest",
   "kubernetes.WorkloadProxy",
   "risk.ClusterClockStatus",
   "risk.ClusterIndependence",
@@ -77,6 +77,14 @@ const PLAIN_VOLUME = {
   failedSlots: [],
 } as const;
 
+const KUBE_PROXY = {
+  apiVersion: "apps/v1",
+  kind: "DaemonSet",
+  metadata: { namespace: "kube-system", name: "kube-proxy" },
+};
+
+const UNTRUSTED = new CodedError("unauthenticated", "certificate signed by unknown authority");
+
 /** Every controller that takes part in a rollout, and those whose names begin with one of `extra`. */
 export function listRolloutControllers(
   state: State,
@@ -101,7 +109,15 @@ export function listRolloutControllers(
             throw new CodedError("notFound", "no such image");
           }
         }),
+      readManifests: (target) => read(target, () => world.rendersManifests ? [KUBE_PROXY] : []),
     },
+    // The objects in the cluster follow the manifests by themselves.
+    manifests: { async *sync() {}, changedMs: () => 0 },
+    visit: (target) =>
+      read(target, ({ config }) => {
+        if (!acceptsClient(config?.talosTrust, target.credentials, world.nowMs)) throw UNTRUSTED;
+        return { [Symbol.dispose]() {} } as Awaited<ReturnType<Adapters["visit"]>>;
+      }),
     watches: { look: () => observeCluster(world) },
     schematics: imageFactory(world),
     balancerAddresses: { address: "fdae::1", firstPort: 10_000, lastPort: 10_000 },

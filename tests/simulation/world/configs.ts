@@ -9,6 +9,7 @@ import type { Flags, Setup } from "../components.ts";
 import { INITIAL_SETTINGS, renderConfig, type Settings } from "../config.ts";
 import { CONTROL_PLANE_PODS } from "../../../lab/kubernetes/runtime.ts";
 import { ConfigEffects } from "./config_effects.ts";
+import type { Trust } from "./trust.ts";
 
 /** With this flag, a kubelet works until it has filled its disk with logs. */
 export const VERBOSE_FLAG = "v: 99";
@@ -22,6 +23,7 @@ export interface Config extends Setup {
   readonly installDisk: string;
   /** The certificate of the Kubernetes CA. */
   readonly issuingCa: string;
+  readonly talosTrust: Trust;
   readonly settings: Settings;
   /** The texts of the user's patches that it contains. */
   readonly patches: readonly string[];
@@ -68,6 +70,7 @@ export function parseConfig(data: Uint8Array): Config {
     ? [...CONTROL_PLANE_PODS, "kubelet" as const]
     : ["kubelet" as const];
   const authorities = [at("cluster.ca"), ...asTrees(at("cluster.acceptedCAs"))].map(certificateOf);
+  const talosCas = [at("machine.ca"), ...asTrees(at("machine.acceptedCAs"))].map(certificateOf);
   return {
     text,
     documents,
@@ -75,6 +78,7 @@ export function parseConfig(data: Uint8Array): Config {
     images: Object.fromEntries(components.map((name) => [name, settingsOf(documents, name).image])),
     issuingCa: authorities[0] ?? "",
     authorities: authorities.join(""),
+    talosTrust: { issuer: talosCas[0] ?? "", trusts: talosCas.join("") },
     isControlPlane,
     installDisk: asText(at("machine.install.disk")),
     settings,

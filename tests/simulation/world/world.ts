@@ -71,6 +71,8 @@ export class World {
   publishesWaits = false;
   /** The health check Job fails. */
   isJobFailing = false;
+  /** The control planes list their bootstrap manifests. */
+  rendersManifests = true;
   /** The server's watches of Nodes and static pods have no answer. */
   areWatchesBroken = false;
   /** The probability that a call, or its answer, is lost. */
