@@ -15,6 +15,7 @@ const TEST = new RegExp(
     String.raw`${CODE} [!=]==|[!=]== [\w?.]*${CODE}`,
     String.raw`\.(?:includes|has|hasOwn)\([\w?., ]*${CODE}`,
     String.raw`\b(?:stored|find)Reason\(.*\.severity|severity \} = (?:stored|find)Reason\(`,
+    String.raw`\bcode [!=]== (?:StagedUpgrade|GitSource)Reason\.`,
   ].join("|"),
 );
 
@@ -30,16 +31,13 @@ const DISPLAYS: Readonly<Record<string, number>> = {
 
 /** The same for a module that classifies the result of its own call or rule, and stores the class. */
 const CLASSIFIES: Readonly<Record<string, number>> = {
+  "controllers/fleet/git_sources/sync_plan.ts": 1,
+  "controllers/fleet/staged_upgrades/selection.ts": 1,
   "controllers/rollout/disruption/drain_rules.ts": 1,
   "controllers/rollout/drain/decision.ts": 1,
 };
 
-/** The same for a module that decides by it. Add none: store the fact in a field of its own. */
-const DECIDES: Readonly<Record<string, number>> = {
-  "controllers/fleet/staged_upgrades/observation.ts": 1,
-};
-
-const ALLOWED = { ...DISPLAYS, ...CLASSIFIES, ...DECIDES };
+const ALLOWED = { ...DISPLAYS, ...CLASSIFIES };
 
 /** Finds the modules with more such lines than they are allowed. */
 export function findReasonTests(modules: ReadonlyMap<string, string>): Finding[] {

@@ -11,6 +11,7 @@ Deno.test("a controller may store and relay a reason code, but not test it", () 
     ["controllers/a.ts", "return Object.hasOwn(RiskReason, spec.reasonCode);", 1],
     ["controllers/a.ts", 'return storedReason(code, "").severity !== "progress";', 1],
     ["controllers/a.ts", "const { severity } = storedReason(code, text);", 1],
+    ["controllers/a.ts", "return spec.code !== GitSourceReason.GitCommitInvalid.code;", 1],
     ["controllers/a.ts", "return storedReason(spec.reasonCode, spec.reason);", 0],
     ["server/view/a.ts", "return reasonCode === RolloutStopped.code;", 0],
   ] as const;

@@ -19,6 +19,8 @@ import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { findReason } from "../../resources/reasons/catalogue.ts";
 import { RiskReason } from "../../resources/reasons/risk.ts";
 import { type Migration, rewrite } from "./migration.ts";
+import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
+import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 
 function slotWaitOf(code: string): SlotWait | undefined {
   if (code === "RolloutStopped") return SlotWait.STOPPED;
@@ -48,5 +50,22 @@ export const typedWaits: Migration = {
         spec.standing === UpgradeState.UNFIT && Object.hasOwn(RiskReason, spec.reasonCode)
           ? { spec: { ...spec, isHeldByRisk: true } }
           : undefined,
-    ),
+    ) +
+    await rewrite(
+      state,
+      GitSourceStatus,
+      ({ spec }) =>
+        spec.code === "GitCommitInvalid" ? { spec: { ...spec, isCommitInvalid: true } } : undefined,
+    ) +
+    await rewrite(state, StagedUpgrade, ({ spec }) => {
+      const clusters = spec.clusters.map((cluster) => ({
+        ...cluster,
+        isBlocked: ["StagedUpgradeWaitsForCluster", "ClusterNeedsDecision"].includes(cluster.code),
+        isManagedElsewhere: cluster.code === "ClusterManagedElsewhere",
+      }));
+      const needsApproval = spec.code === "StagedUpgradeNeedsApproval";
+      return needsApproval || clusters.some((each) => each.isBlocked || each.isManagedElsewhere)
+        ? { spec: { ...spec, clusters, needsApproval } }
+        : undefined;
+    }),
 };

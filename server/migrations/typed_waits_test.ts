@@ -13,6 +13,8 @@ import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { migrateWithKills } from "./testing.ts";
 import { typedWaits } from "./typed_waits.ts";
+import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
+import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 
 Deno.test("a stop, a timeout and a risk's hold outlast the upgrade of the server", async () => {
   const state = await migrateWithKills(typedWaits, async (state) => {
@@ -46,5 +48,28 @@ Deno.test("a stop, a timeout and a risk's hold outlast the upgrade of the server
   deepStrictEqual(
     listResources(state, MachineUpgrade).map(({ spec }) => spec.isHeldByRisk),
     [true, false],
+  );
+});
+
+Deno.test("so do an invalid commit, and what a staged upgrade waits for", async () => {
+  const state = await migrateWithKills(typedWaits, async (state) => {
+    for (const [at, code] of ["GitCommitInvalid", "GitFetchFailed"].entries()) {
+      await putResource(state, GitSourceStatus, { id: `g${at}`, spec: { code } });
+    }
+    const clusters = ["ClusterNeedsDecision", "ClusterManagedElsewhere", "StagedUpgradeInProgress"]
+      .map((code) => ({ code }));
+    const spec = { code: "StagedUpgradeNeedsApproval", clusters };
+    await putResource(state, StagedUpgrade, { id: "u", spec });
+  });
+  deepStrictEqual(
+    listResources(state, GitSourceStatus).map(({ spec }) => spec.isCommitInvalid),
+    [true, false],
+  );
+  deepStrictEqual(
+    listResources(state, StagedUpgrade).flatMap(({ spec }) => [
+      spec.needsApproval,
+      ...spec.clusters.map(({ isBlocked, isManagedElsewhere }) => [isBlocked, isManagedElsewhere]),
+    ]),
+    [true, [true, false], [false, true], [false, false]],
   );
 });

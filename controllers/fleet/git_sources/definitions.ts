@@ -53,7 +53,7 @@ export type Contents =
     readonly ignored: readonly FileError[];
     readonly doubts: ReadonlyMap<string, string>;
   }
-  | { readonly reason: Reason; readonly errors?: readonly FileError[] };
+  | { readonly isInvalid: true; readonly reason: Reason; readonly errors?: readonly FileError[] };
 
 /** How a source reads a commit. */
 export interface ReadOptions extends FileSelection {
@@ -91,7 +91,10 @@ export async function readDefinitions(
     files = selectFiles(checkout, options);
   } catch (error) {
     if (codeOf(error) !== "notFound" && codeOf(error) !== "invalidArgument") throw error;
-    return { reason: GitSourceReason.GitCommitInvalid(`the path ${formatError(error)}`) };
+    return {
+      isInvalid: true,
+      reason: GitSourceReason.GitCommitInvalid(`the path ${formatError(error)}`),
+    };
   }
   const definitions = new Map<string, Definition>();
   const [errors, ignored]: [FileError[], FileError[]] = [[], []];
@@ -123,7 +126,11 @@ export async function readDefinitions(
   }
   if (errors.length > 0) {
     const count = errors.length === 1 ? "an error" : `${errors.length} errors`;
-    return { errors, reason: GitSourceReason.GitCommitInvalid(`the commit has ${count}`) };
+    return {
+      errors,
+      isInvalid: true,
+      reason: GitSourceReason.GitCommitInvalid(`the commit has ${count}`),
+    };
   }
   if (definitions.size > 0) {
     const [read, missing] = [
@@ -136,7 +143,7 @@ export async function readDefinitions(
   }
   const detail = `"${path || "."}" has no cluster template or resource` +
     (options.include.length + options.exclude.length > 0 ? " that the patterns select" : "");
-  return { reason: GitSourceReason.GitCommitInvalid(detail) };
+  return { isInvalid: true, reason: GitSourceReason.GitCommitInvalid(detail) };
 }
 
 function errorsOf(file: string, error: unknown): readonly FileError[] {

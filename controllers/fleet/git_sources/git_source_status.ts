@@ -168,6 +168,7 @@ async function observe(
     return {
       ...revision,
       errors,
+      isInvalid: true,
       reason: GitSourceReason.GitCommitInvalid("a file has lost its content"),
     };
   }

@@ -27,7 +27,6 @@ import {
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { managerOf } from "../../../resources/git_sources/managed.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
-import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
 import { hasEnded, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { describeCounts } from "../../../resources/staged_upgrades/summary.ts";
@@ -72,7 +71,7 @@ export function isOver({ status }: Upgrade): boolean {
 
 /** Whether the settings of a staged upgrade give no plan. */
 export function isUnplanned({ status }: Upgrade): boolean {
-  return status?.code === StagedUpgradeReason.StagedUpgradeNotPlanned.code;
+  return status?.phase === Phase.RUNNING && status.clusters.length === 0;
 }
 
 /** The source's reason while a staged upgrade has not ended, by default with its progress. */

@@ -15,6 +15,8 @@ export interface Revision {
   /** Absent if the ref could not be resolved. */
   readonly commit?: string;
   readonly reason?: Reason;
+  /** The reason is an error in the commit itself. */
+  readonly isInvalid?: boolean;
   readonly errors?: readonly FileError[];
   readonly definitions?: readonly Definition[];
   /** The paths of all files that were read. */

@@ -173,6 +173,7 @@ export function planSourceSync(
   const patches = [...facts.patches ?? before.patches];
   const kept = {
     isRestored: before.isRestored || facts.hasRestoreCheck === true,
+    isCommitInvalid: facts.commit === undefined ? before.isCommitInvalid : facts.isInvalid === true,
     ...{ commit, appliedCommit, appliedMs, inventory, drift, driftDiffs, driftMs },
     ...{ stagedUpgrade, stagedClusters, patches, ignored: shortened(facts.ignored ?? []) },
   };

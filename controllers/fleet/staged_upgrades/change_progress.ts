@@ -19,6 +19,7 @@ import {
   failAfter,
   GRACE_MS,
   report,
+  reportBlocker,
   setState,
   watchHealth,
 } from "./cluster_progress.ts";
@@ -51,7 +52,7 @@ export function followChange(cluster: StagedCluster, seen: Seen, facts: Facts): 
     setState(cluster, State.SKIPPED, nowMs, reason);
   } else if (cluster.state === State.UPGRADED) watchHealth(cluster, seen, facts);
   else if (cluster.state === State.PENDING) {
-    if (cluster.code !== "") report(cluster, findBlocker(seen));
+    if (cluster.isBlocked) reportBlocker(cluster, findBlocker(seen));
   } else if (!isStarted) return isWriteDue(cluster, seen, nowMs);
   else if (cluster.step === 0) followRollout(cluster, seen, facts);
   else return followChecks(cluster, seen, facts);
@@ -90,9 +91,9 @@ function followRollout(cluster: StagedCluster, seen: Seen, facts: Facts): void {
   if (error !== undefined) failAfter(GRACE_MS.error, cluster, StagedChangeFailed(error), facts);
   else if (!change.isGenerated) {
     report(cluster, StagedUpgradeInProgress("generating the machines' configurations"));
-  } else if (risk !== undefined) report(cluster, ClusterNeedsDecision(risk));
+  } else if (risk !== undefined) reportBlocker(cluster, ClusterNeedsDecision(risk));
   else if (earlier !== undefined && facts.nowMs - cluster.stepStartedMs >= GRACE_MS.notReady) {
-    report(cluster, ClusterNeedsDecision(`an earlier failure remains: ${earlier}`));
+    reportBlocker(cluster, ClusterNeedsDecision(`an earlier failure remains: ${earlier}`));
   } else if (pending > 0 || earlier !== undefined) {
     const hold = seen.hold();
     const text = [
@@ -100,7 +101,8 @@ function followRollout(cluster: StagedCluster, seen: Seen, facts: Facts): void {
       hold ?? earlier ?? seen.notReady,
     ]
       .filter(Boolean).join("; ");
-    report(cluster, hold ? StagedUpgradeWaitsForCluster(text) : StagedUpgradeInProgress(text));
+    if (hold) reportBlocker(cluster, StagedUpgradeWaitsForCluster(text));
+    else report(cluster, StagedUpgradeInProgress(text));
   } else {
     // A second machine gets an untested change only after a user has accepted that.
     cluster.isUntested &&= cluster.changedMachines === 1 && change.hasUntestedProbes();
@@ -123,7 +125,7 @@ function followChecks(cluster: StagedCluster, seen: Seen, facts: Facts): boolean
     const message = ["health checks", text].filter(Boolean).join(": ");
     if (kind === "checkFailed") {
       failAfter(GRACE_MS.checkFailed, cluster, ClusterUnhealthyAfterUpgrade(message), facts);
-    } else if (kind === "blocked") report(cluster, StagedUpgradeWaitsForCluster(message));
+    } else if (kind === "blocked") reportBlocker(cluster, StagedUpgradeWaitsForCluster(message));
     else report(cluster, StagedUpgradeInProgress(message));
     if (kind === "done") [cluster.step, cluster.stepStartedMs] = [cluster.step + 1, 0];
   }

@@ -20,7 +20,7 @@ import { describeRisk, RiskAcknowledgement } from "../../../resources/risk/risk.
 import { changeOfWrite, progressOfWrite, type StagedWrite } from "./writes.ts";
 import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 import type { Actor, ChangePort } from "../../shared/change_port.ts";
-import { setReason } from "./cluster_progress.ts";
+import { report, reportBlocker } from "./cluster_progress.ts";
 
 const { ClusterNeedsDecision, StagedUpgradeInProgress } = StagedUpgradeReason;
 
@@ -57,7 +57,7 @@ export async function writeChange(
     // The command comes first, because a long message is cut.
     const command = sh`batuta ctl rollout approve ${unseen.id}`;
     const text = describeRisk({ ...unseen, verdict: RiskVerdict.WARNING });
-    return setReason(entry, ClusterNeedsDecision(`a risk needs "${command}": ${text}`));
+    return reportBlocker(entry, ClusterNeedsDecision(`a risk needs "${command}": ${text}`));
   }
   const accepted = risks.filter(({ verdict }) => verdict === RiskVerdict.UNACKNOWLEDGED)
     .map((risk) => acknowledgementOf(risk, `accepted at the start of ${actor.purpose}`));
@@ -66,7 +66,7 @@ export async function writeChange(
   const problem = plan?.preview?.problems[0] ?? failure;
   if (problem !== undefined) throw new CodedError("aborted", problem.text);
   entry.writtenMs = entry.stepStartedMs = nowMs;
-  setReason(entry, StagedUpgradeInProgress("written"));
+  report(entry, StagedUpgradeInProgress("written"));
 }
 
 /** Says why a git source, which writes the change itself, has not done so yet. */
@@ -74,10 +74,10 @@ export function awaitSource(entry: StagedCluster, source: string, state: StateVi
   const held = peekResource(state, GitSourceStatus, source)?.spec.held
     .find(({ name }) => name === `Cluster ${entry.name}`);
   const command = sh`batuta ctl source status ${source}`;
-  setReason(
-    entry,
-    held === undefined
-      ? StagedUpgradeInProgress(`waiting for the sync of git source ${source}`)
-      : ClusterNeedsDecision(`git source ${source} holds it (${held.code}); see "${command}"`),
-  );
+  if (held === undefined) {
+    report(entry, StagedUpgradeInProgress(`waiting for the sync of git source ${source}`));
+  } else {
+    const text = `git source ${source} holds it (${held.code}); see "${command}"`;
+    reportBlocker(entry, ClusterNeedsDecision(text));
+  }
 }

@@ -75,6 +75,7 @@ export function setState(
   cluster.state = state;
   cluster.stepStartedMs = cluster.failingSinceMs = 0;
   cluster.finishedMs = state === State.PENDING || state === State.UPGRADING ? 0 : nowMs;
+  cluster.isBlocked = state === State.PENDING && reason !== undefined;
   setReason(cluster, reason);
 }
 
@@ -84,10 +85,23 @@ export function leaveOut(cluster: StagedCluster, reason: Reason, nowMs: number):
   else setState(cluster, State.FAILED, nowMs, ClusterUpgradeFailed(reason.message));
 }
 
-/** Stores the reason of a cluster that is not failing. */
+/** Drops a cluster whose versions are managed by a git source or another tool. */
+export function leaveToManager(cluster: StagedCluster, manager: string, nowMs: number): void {
+  leaveOut(cluster, StagedUpgradeReason.ClusterManagedElsewhere(manager), nowMs);
+  cluster.isManagedElsewhere = cluster.state === State.SKIPPED;
+}
+
+/** Stores the reason of a cluster that is neither failing nor blocked. */
 export function report(cluster: StagedCluster, reason?: Reason): void {
   cluster.failingSinceMs = 0;
+  cluster.isBlocked = false;
   setReason(cluster, reason);
+}
+
+/** Stores what blocks a cluster that is not failing, or that nothing does. */
+export function reportBlocker(cluster: StagedCluster, blocker: Reason | undefined): void {
+  report(cluster, blocker);
+  cluster.isBlocked = blocker !== undefined;
 }
 
 /** Fails a cluster once a problem has lasted for a time. */
@@ -101,7 +115,10 @@ export function failAfter(
   if (cluster.failingSinceMs === 0 || !isObserved) cluster.failingSinceMs = nowMs;
   if (listenedMs(facts, cluster.failingSinceMs) >= graceMs) {
     setState(cluster, State.FAILED, nowMs, reason);
-  } else setReason(cluster, StagedUpgradeWaitsForCluster(reason.message));
+  } else {
+    cluster.isBlocked = true;
+    setReason(cluster, StagedUpgradeWaitsForCluster(reason.message));
+  }
 }
 
 function failChanged(cluster: StagedCluster, seen: Observation, nowMs: number): void {
@@ -132,7 +149,7 @@ export function watchHealth(cluster: StagedCluster, seen: Observation, facts: Fa
     const reason = ClusterUnhealthyAfterUpgrade(`health checks: ${checks.text}`);
     failAfter(GRACE_MS.checkFailed, cluster, reason, facts);
   } else if (checks.kind === "blocked") {
-    report(cluster, StagedUpgradeWaitsForCluster(`health checks: ${checks.text}`));
+    reportBlocker(cluster, StagedUpgradeWaitsForCluster(`health checks: ${checks.text}`));
   } else report(cluster, pendingManifestsOf(cluster));
 }
 
@@ -200,7 +217,7 @@ function followStep(
     failAfter(GRACE_MS.checkFailed, cluster, ClusterUnhealthyAfterUpgrade(text), facts);
   } else if (notReady !== undefined && !isChanging && !isSameVersions(versions, cluster)) {
     failAfter(GRACE_MS.notReady, cluster, ClusterUnhealthyAfterUpgrade(notReady), facts);
-  } else if (kind === "blocked") report(cluster, StagedUpgradeWaitsForCluster(text));
+  } else if (kind === "blocked") reportBlocker(cluster, StagedUpgradeWaitsForCluster(text));
   else report(cluster, StagedUpgradeInProgress(text));
   if (kind !== "done") return;
   if (pending !== undefined) {
@@ -237,7 +254,7 @@ function isStepReady(cluster: StagedCluster, seen: Observation, facts: Facts): b
   const isLastCheck = step === steps.length - 1 && steps[step]?.kind === Kind.HEALTH_CHECKS;
   const blocker = isLastCheck ? notReady : findBlocker(seen)?.message;
   if (manager !== undefined) {
-    leaveOut(cluster, StagedUpgradeReason.ClusterManagedElsewhere(manager), facts.nowMs);
+    leaveToManager(cluster, manager, facts.nowMs);
   } else if (blocker === undefined) {
     const name = describeSteps(cluster, facts.settings)[step];
     report(cluster, StagedUpgradeInProgress(`next: ${name}`));
@@ -247,6 +264,6 @@ function isStepReady(cluster: StagedCluster, seen: Observation, facts: Facts): b
     setState(cluster, State.PENDING, facts.nowMs, StagedUpgradeWaitsForCluster(blocker));
   } else if (notReady !== undefined) {
     failAfter(GRACE_MS.notReady, cluster, ClusterUnhealthyAfterUpgrade(notReady), facts);
-  } else report(cluster, StagedUpgradeWaitsForCluster(blocker));
+  } else reportBlocker(cluster, StagedUpgradeWaitsForCluster(blocker));
   return false;
 }

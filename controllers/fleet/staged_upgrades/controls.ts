@@ -52,7 +52,7 @@ export function endExpiredPause(spec: StagedUpgradeSpec, nowMs: number): void {
 /** Approves only the wave that waits for it, so a repeated command approves no later one. */
 function approve(spec: StagedUpgradeSpec, { actor }: Command, nowMs: number): void {
   const wave = spec.waves.find(({ finishedMs }) => finishedMs === 0);
-  if (!wave || spec.code !== StagedUpgradeReason.StagedUpgradeNeedsApproval.code) return;
+  if (!wave || !spec.needsApproval) return;
   [wave.approvedBy, wave.approvedMs] = [actor, nowMs];
 }
 
@@ -111,7 +111,7 @@ export function replaceCanary(spec: StagedUpgradeSpec): void {
   if (spec.clusters.some(isEvidence)) return;
   const pending = clustersIn(spec, State.PENDING);
   const [first] = pending;
-  const next = pending.find(({ wave, code }) => wave === first?.wave && code === "") ?? first;
+  const next = pending.find(({ wave, isBlocked }) => wave === first?.wave && !isBlocked) ?? first;
   if (next === undefined) return;
   next.wave = 0;
   // The canaries that have changed no machine keep their place.

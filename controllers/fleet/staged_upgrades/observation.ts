@@ -43,12 +43,6 @@ import {
   LABEL_CLUSTER,
 } from "../../../resources/labels.ts";
 import { type Hold, listHolds, passesHold } from "../../../resources/maintenance/hold.ts";
-import { storedReason } from "../../../resources/reasons/catalogue.ts";
-import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
-import { codesOf } from "../../../lib/base/reason.ts";
-import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
-import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
 import {
   isTalosUpgrading,
@@ -71,6 +65,7 @@ import { ClusterHealthCheckStatus } from "../../../resources/kubernetes/health_c
 import { HealthCheckStatus_Result as CheckResult } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { JobCheck } from "../../../resources/kubernetes/job_checks.ts";
 import { listJobChecks } from "../../safety/evidence/job_results.ts";
+import { WaitKind } from "../../../proto/gen/batuta/rollout_pb.ts";
 
 /** The types that {@linkcode observeCluster} reads. */
 export const OBSERVED_TYPES = [
@@ -237,8 +232,7 @@ function describeStoppedSource(
   if (findSourcePause(peekResource(state, GitSource, source)?.spec, nowMs)) {
     return `git source ${source} is suspended`;
   }
-  const code = peekResource(state, GitSourceStatus, source)?.spec.code;
-  if (code !== GitSourceReason.GitCommitInvalid.code) return undefined;
+  if (!peekResource(state, GitSourceStatus, source)?.spec.isCommitInvalid) return undefined;
   return `the latest commit of git source ${source} is invalid`;
 }
 
@@ -304,7 +298,12 @@ function whyNotReady(state: StateView, cluster: string): string | undefined {
     : "the cluster is not ready";
 }
 
-const RESUMING = codesOf(DisruptionReason.HookFailed, DisruptionReason.ReplicaNotReady);
+const WAITS: Readonly<Record<WaitKind, Progress["kind"]>> = {
+  [WaitKind.NONE]: "running",
+  [WaitKind.BLOCKED]: "blocked",
+  [WaitKind.CHECK_FAILED]: "checkFailed",
+  [WaitKind.FAILED]: "error",
+};
 
 function talosProgress(state: StateView, cluster: Resource<typeof Cluster>): Progress | undefined {
   const { id } = cluster.metadata;
@@ -318,15 +317,7 @@ function talosProgress(state: StateView, cluster: Resource<typeof Cluster>): Pro
   }
   if (phase === TalosPhase.Failed) return { kind: "error", text: withNames(view, error) };
   const text = phase === TalosPhase.Done ? "starting" : withNames(view, `${count}; ${step}`);
-  const code = peekResource(state, UpgradeRollout, id)?.spec.heldByCode;
-  if (code === UpgradeReason.UpgradeCheckFailed.code) return { kind: "checkFailed", text };
-  // The cluster asks for a person itself, and continues as soon as the cause has ended.
-  if (RESUMING.has(code ?? "")) return { kind: "blocked", text };
-  const { severity } = storedReason(code ?? "", text);
-  if (code === RolloutReason.RolloutStopped.code || severity === "actionRequired") {
-    return { kind: "error", text };
-  }
-  return { kind: severity === "blocked" ? "blocked" : "running", text };
+  return { kind: WAITS[peekResource(state, UpgradeRollout, id)?.spec.wait ?? WaitKind.NONE], text };
 }
 
 function kubernetesProgress(state: StateView, cluster: Resource<typeof Cluster>): Progress {

@@ -175,7 +175,7 @@ function planCluster(selected: Selected, findPath: FindPath): StagedCluster {
       fromTemplate: seen.isFromTemplate,
       code: reason?.code ?? "",
       message: reason?.message ?? "",
-      ...steps ? { steps } : { state: State.SKIPPED, wave: -1 },
+      ...steps ? { steps, isBlocked: reason !== undefined } : { state: State.SKIPPED, wave: -1 },
     });
   if (seen.change !== undefined) {
     const reason = whyNoWrite(selected, seen.change);
@@ -186,7 +186,8 @@ function planCluster(selected: Selected, findPath: FindPath): StagedCluster {
   const path = findPath(seen.versions);
   if (!("code" in path) && path.length === 0) return entry(whyNoSteps(seen));
   if (seen.manager !== undefined) {
-    return entry(StagedUpgradeReason.ClusterManagedElsewhere(seen.manager));
+    const reason = StagedUpgradeReason.ClusterManagedElsewhere(seen.manager);
+    return { ...entry(reason), isManagedElsewhere: true };
   }
   if ("code" in path) return entry(path);
   return entry(findBlocker(seen), stepsOf(seen, path, false));
@@ -205,7 +206,7 @@ export function planStagedUpgrade(
       name,
       labels,
       needsUpgrade: entries.get(name)?.state === State.PENDING,
-      isAvailable: entries.get(name)?.code === "",
+      isAvailable: entries.get(name)?.state === State.PENDING && !entries.get(name)?.isBlocked,
       isUnaffected: write?.machines === 0,
       isRepair: seen.change?.isRepair === true,
     })),

@@ -22,7 +22,10 @@ import {
   type Facts,
   followCluster,
   leaveOut,
+  leaveToManager,
   recheck,
+  report,
+  reportBlocker,
   setReason,
   setState,
   watchUpgraded,
@@ -73,8 +76,8 @@ function follow(cluster: StagedCluster, facts: Facts): boolean {
   else if (state === State.UPGRADING) return followCluster(cluster, seen, facts);
   else if (state === State.UPGRADED) watchUpgraded(cluster, seen, facts);
   else if (seen.manager !== undefined) {
-    leaveOut(cluster, StagedUpgradeReason.ClusterManagedElsewhere(seen.manager), facts.nowMs);
-  } else if (cluster.code !== "") setReason(cluster, findBlocker(seen));
+    leaveToManager(cluster, seen.manager, facts.nowMs);
+  } else if (cluster.isBlocked) reportBlocker(cluster, findBlocker(seen));
   return false;
 }
 
@@ -109,6 +112,7 @@ function soak(spec: StagedUpgradeSpec, index: number, facts: Facts): Reason | un
   const endMs = Math.max(...earlier) + soakSeconds * 1000;
   if (nowMs < endMs) return StagedUpgradeReason.StagedUpgradeSoaking(index + 1, printTime(endMs));
   const approval = findMissingApproval(spec, index);
+  spec.needsApproval = approval !== undefined;
   if (approval !== undefined) return approval;
   const sinceMs = Math.max(soakSeconds > 0 ? endMs : 0, spec.waves[index]?.approvedMs ?? 0);
   const unchecked = clustersIn(spec, State.UPGRADED)
@@ -144,16 +148,14 @@ function advanceWaves(
   if (inWave(State.PENDING).length + inWave(State.UPGRADING).length === 0) wave.finishedMs = nowMs;
   startClusters(spec, inWave(State.PENDING), facts);
   const upgrading = clustersIn(spec, State.UPGRADING);
-  const isBlocked = ({ code }: StagedCluster) =>
-    code === StagedUpgradeWaitsForCluster.code || code === ClusterNeedsDecision.code;
-  const moving = upgrading.filter((cluster) => !isBlocked(cluster));
+  const moving = upgrading.filter(({ isBlocked }) => !isBlocked);
   if (moving.length > 0) {
     const verb = facts.settings.change ? "changing" : "upgrading";
     return StagedUpgradeInProgress(
       `${title}: ${verb} ${listedNames(moving.map(({ name }) => name))}`,
     );
   }
-  const blocked = [...upgrading, ...inWave(State.PENDING)].filter(isBlocked);
+  const blocked = [...upgrading, ...inWave(State.PENDING)].filter(({ isBlocked }) => isBlocked);
   if (blocked.length === 0) return StagedUpgradeInProgress(title);
   const undecided = blocked.filter(({ code }) => code === ClusterNeedsDecision.code);
   if (undecided.length > 0) {
@@ -185,7 +187,7 @@ function startClusters(
     const blocker = seen && findBlocker(seen);
     const isFirstTurn = cluster.startedMs === 0;
     if (seen === undefined || blocker !== undefined) {
-      if (blocker !== undefined) setReason(cluster, blocker);
+      if (blocker !== undefined) reportBlocker(cluster, blocker);
       // The results of its Jobs would be outdated at its next chance.
       cluster.baselineMs = 0;
       continue;
@@ -209,7 +211,7 @@ function awaitBaseline(cluster: StagedCluster, seen: Observation, nowMs: number)
   cluster.baselineMs ||= nowMs;
   const isWaiting = seen.awaitsJobs(checkRoundOf(cluster));
   if (isWaiting) {
-    setReason(cluster, StagedUpgradeInProgress("running the health checks before the change"));
+    report(cluster, StagedUpgradeInProgress("running the health checks before the change"));
   } else cluster.baselineMs = 0;
   return isWaiting;
 }

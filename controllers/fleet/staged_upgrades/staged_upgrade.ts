@@ -59,7 +59,7 @@ import { type StagedWrite, writesByCluster } from "./writes.ts";
 import { CHANGE_TYPES, GENERATOR_SOURCES, isGenerated, withChange } from "./change_observation.ts";
 import { awaitSource, writeChange } from "./change_step.ts";
 import { CHECK_RUN_SOURCES, type CheckRun, createCheckRunner } from "./check_runs.ts";
-import { setReason, setState } from "./cluster_progress.ts";
+import { reportBlocker, setReason, setState } from "./cluster_progress.ts";
 import { control, endExpiredPause } from "./controls.ts";
 import { observeCluster, OBSERVED_TYPES } from "./observation.ts";
 import { createPathFinder } from "./plan.ts";
@@ -215,7 +215,7 @@ function planUpgrade(upgrade: Upgrade, facts: Facts): Plan<typeof StagedUpgrade,
   const { state, nowMs, offers, manifests } = facts;
   const status = followRequests(upgrade, facts);
   const { settings } = status;
-  status.needsUser = false;
+  status.needsUser = status.needsApproval = false;
   if (hasEnded(status) || settings === undefined) return { kind: "write", spec: status };
   const due = status.clusters.length === 0 ? [] : advanceUpgrade(status, {
     ...facts,
@@ -298,6 +298,6 @@ function noteError(entry: StagedCluster, error: unknown, nowMs: number): void {
       : ClusterUpgradeFailed;
     setState(entry, State.FAILED, nowMs, reasonOf(text));
   } else if (codeOf(error) !== "conflict") {
-    setReason(entry, StagedUpgradeReason.StagedUpgradeWaitsForCluster(text));
+    reportBlocker(entry, StagedUpgradeReason.StagedUpgradeWaitsForCluster(text));
   }
 }

@@ -13,7 +13,6 @@ import {
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
-import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { SlotState } from "../../safety/guards/slot_state.ts";
 import { JOIN_TIMEOUT_MS } from "../../safety/timers.ts";
 
@@ -23,8 +22,6 @@ const INPUTS = { sources: lookup(ClusterMachineConfigStatus, ClusterMachineIdent
 
 /** Lets a `gather` call {@linkcode findEtcdJoinWait}. */
 export const ETCD_JOIN_SOURCES = INPUTS.sources;
-
-const STOPS = [RolloutReason.RolloutStopped, RolloutReason.WaitingForHealthyMachine];
 
 /** Reads nothing unless the machine is a control plane without a configuration. */
 export async function findEtcdJoinWait(
@@ -51,7 +48,10 @@ export async function findEtcdJoinWait(
  * which therefore must not wait for its slot, nor for its fix.
  */
 export function whyEtcdIsBusy(
-  { joinsEtcd, others, blocker }: Pick<SlotState, "joinsEtcd" | "others" | "blocker">,
+  { joinsEtcd, others, blocker, isSetStopped }: Pick<
+    SlotState,
+    "joinsEtcd" | "others" | "blocker" | "isSetStopped"
+  >,
   statuses: readonly Status[],
   members: readonly string[],
 ): Reason | undefined {
@@ -65,7 +65,7 @@ export function whyEtcdIsBusy(
     );
   }
   const isAwaited = voters.length === 2 && voters.some(({ spec }) => spec.applyingSha256 !== "");
-  return !isAwaited && STOPS.some(({ code }) => code === blocker?.code) ? blocker : undefined;
+  return !isAwaited && isSetStopped ? blocker : undefined;
 }
 
 /**

@@ -51,20 +51,18 @@ Deno.test("whyEtcdIsBusy() lets a third member join, for which a reboot waits", 
 });
 
 Deno.test("whyEtcdIsBusy() adds no member after a failed change, unless the fix waits for it", () => {
+  const stop = RolloutReason.RolloutStopped("a is unhealthy");
   const join = (blocker: Reason, members: string, hasFix = false, joinsEtcd = true) =>
     whyEtcdIsBusy(
-      { joinsEtcd, others: [], blocker },
+      { joinsEtcd, others: [], blocker, isSetStopped: blocker === stop },
       [status("a", 0, !hasFix), status("b", 0), status("c", 0)],
       [...members],
     )?.code;
-  for (const reason of [RolloutReason.RolloutStopped, RolloutReason.WaitingForHealthyMachine]) {
-    const stop = reason("a is unhealthy");
-    deepStrictEqual(
-      [join(stop, "ab"), join(stop, "abc", true), join(stop, "ab", true)],
-      [reason.code, reason.code, undefined],
-    );
-    deepStrictEqual(join(stop, "ab", false, false), undefined);
-  }
+  deepStrictEqual(
+    [join(stop, "ab"), join(stop, "abc", true), join(stop, "ab", true)],
+    [stop.code, stop.code, undefined],
+  );
+  deepStrictEqual(join(stop, "ab", false, false), undefined);
   // The new control plane is the remedy for these.
   deepStrictEqual(join(RolloutReason.LastHealthyApiServer("a", ["b"]), "abc"), undefined);
   deepStrictEqual(join(EtcdReason.EtcdQuorumAtRisk("a is needed"), "abc"), undefined);

@@ -17,6 +17,7 @@ import {
   MachineUpgradeSpec_Standing as UpgradeState,
   MachineUpgradeSpec_Step as Step,
 } from "../../../proto/gen/batuta/upgrade_pb.ts";
+import { WaitKind } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { TWO_CONTROL_PLANES } from "../../../resources/cluster/version_change.ts";
 import { LABEL_CONTROL_PLANE_ROLE, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { isPending, type MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
@@ -47,6 +48,7 @@ export interface Order {
   readonly next: readonly Upgrade[];
   readonly reason?: Reason;
   readonly hasFailed?: boolean;
+  readonly wait?: WaitKind;
 }
 
 /** Whether a machine is a control plane. */
@@ -65,8 +67,8 @@ export function listFailed(machines: readonly Upgrade[], version: string): Upgra
   );
 }
 
-function held(reason: Reason): Order {
-  return { next: [], reason };
+function held(reason: Reason, wait = WaitKind.NONE): Order {
+  return { next: [], reason, wait };
 }
 
 /** Selects the machines that are upgraded next. */
@@ -91,7 +93,8 @@ export function orderUpgrades(facts: OrderFacts): Order {
     const reason = UpgradeReason.TalosUpgradeFailed(
       `the upgrade has stopped at ${listed(stopped)}`,
     );
-    return { ...held(about(reason, stopped.map(({ metadata }) => metadata.id))), hasFailed: true };
+    const ids = stopped.map(({ metadata }) => metadata.id);
+    return { ...held(about(reason, ids), WaitKind.FAILED), hasFailed: true };
   }
   const controlPlanes = pending.filter(hasEtcd);
   const isMoving = controlPlanes.some(({ spec }) =>
@@ -161,11 +164,12 @@ function nextControlPlane(
           ),
           lost.map(({ metadata }) => metadata.id),
         ),
+      WaitKind.BLOCKED,
     );
   }
   const isPair = machines.filter(hasEtcd).length === 2;
   return isPair && !isReverting && !next.spec.ill
-    ? held(UpgradeReason.UpgradeNotPossible(TWO_CONTROL_PLANES))
+    ? held(UpgradeReason.UpgradeNotPossible(TWO_CONTROL_PLANES), WaitKind.FAILED)
     : { next: [next] };
 }
 

@@ -10,7 +10,7 @@
 import type { Clock } from "../../../lib/base/clock.ts";
 import { messageOf, type Reason } from "../../../lib/base/reason.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
-import { type FactsOf, many, one, quiet } from "../../../lib/cosi/inputs.ts";
+import { type FactsOf, many, onDemand, one, quiet } from "../../../lib/cosi/inputs.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../../proto/gen/batuta/upgrade_pb.ts";
@@ -41,10 +41,16 @@ import { hasEtcd, listUpNext, type Order, orderUpgrades } from "./upgrade_order.
 import { CLUSTER_HOLDS } from "../../shared/holds.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
 import type { TalosApi } from "../../../talos/api.ts";
+import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { SlotWait, WaitKind } from "../../../proto/gen/batuta/rollout_pb.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 
 const INPUTS = {
   machines: many(MachineUpgrade, LABEL_CLUSTER),
   sets: many(MachineSet, LABEL_CLUSTER),
+  // A set that stops or is blocked changes the status of its waiting machines.
+  state: onDemand(MachineSetSlots),
   status: quiet(one(TalosUpgradeStatus)),
   bootstrap: one(ClusterBootstrapStatus),
   holds: CLUSTER_HOLDS,
@@ -139,12 +145,37 @@ function planUpgradeRollout(
       admitted: admitted.map(admissionKeyOf),
       upNext: blocker ? [] : listUpNext({ ...facts, version: talosVersion }).map(admissionKeyOf),
       hasFailed: order.hasFailed ?? false,
+      wait: order.wait ?? (blocker ? WaitKind.BLOCKED : findWait(facts)),
       heldBy: messageOf(reason),
       heldByCode: reason?.code ?? "",
       ...reason?.subjects && { heldBySubjects: [...reason.subjects] },
     },
     ...(facts.holds.maintenance ?? facts.holds.globalPause) && { retryAfterMs: REORDER_MS },
   };
+}
+
+/** The worst wait of the machines that are next or have started. */
+function findWait(
+  { order: { next }, machines, state, disruptions, heldMachines }: RolloutFacts,
+): WaitKind {
+  const ofSets = next.filter(({ spec }) => spec.slotRequest !== SlotRequest.NONE).map((
+    { metadata: { labels } },
+  ) => peekResource(state, MachineSetSlots, labels[LABEL_MACHINE_SET] ?? "")?.spec.wait);
+  if (ofSets.includes(SlotWait.STOPPED)) return WaitKind.FAILED;
+  const isBlocked = ofSets.includes(SlotWait.BLOCKED) ||
+    next.some(({ metadata }) => heldMachines.has(metadata.id));
+  return Math.max(
+    isBlocked ? WaitKind.BLOCKED : WaitKind.NONE,
+    ...listStartedWaits({ machines, disruptions }).map(({ kind }) => kind),
+  );
+}
+
+function listStartedWaits(
+  { disruptions, machines }: Pick<RolloutFacts, "disruptions" | "machines">,
+) {
+  const started = machines.filter(({ spec }) => spec.standing === UpgradeState.UPGRADING);
+  return (disruptions?.spec.waits ?? [])
+    .filter(({ machine }) => started.some(({ metadata }) => metadata.id === machine));
 }
 
 function whyBusy(
@@ -187,10 +218,8 @@ function whyNoSlot({ order: { next }, machines, heldMachines }: RolloutFacts): R
 }
 
 /** What blocks a machine that has started, and waits for the disruption budget or a health check. */
-function whyWaiting({ disruptions, machines }: RolloutFacts): Reason | undefined {
-  const started = machines.filter(({ spec }) => spec.standing === UpgradeState.UPGRADING);
-  return disruptions?.spec.waits
-    .filter(({ machine }) => started.some(({ metadata }) => metadata.id === machine))
+function whyWaiting(facts: RolloutFacts): Reason | undefined {
+  return listStartedWaits(facts)
     .map((wait) => storedReason(wait.reasonCode, wait.reason, wait.reasonSubjects))
     .find(({ severity }) => severity !== "progress");
 }

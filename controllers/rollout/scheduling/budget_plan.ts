@@ -31,6 +31,7 @@ import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { AWAY_MS, SKIPPED_MS, SUSPECT_MS, YIELD_MS } from "../../safety/timers.ts";
 import { applies, asGuarded, findRefusal, type Refusals } from "../../safety/guards/guards.ts";
+import { kindOf } from "./wait_kind.ts";
 
 /** A machine that has a MachineDisruption. */
 export interface Candidate {
@@ -170,6 +171,7 @@ export function assignBudgetSlots(facts: BudgetFacts): BudgetDecision {
         mustYield: mustYield(candidate, reason, nowMs),
         isDrainBlocker: reason === candidate.drainBlocker,
         isFarBack,
+        kind: kindOf(reason),
         mayLast: !isFarBack && !BRIEF.includes(reason.code),
       };
     }),

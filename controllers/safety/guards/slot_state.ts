@@ -21,7 +21,11 @@ import {
   quiet,
 } from "../../../lib/cosi/inputs.ts";
 import type { Metadata, SpecOf } from "../../../lib/cosi/resource.ts";
-import type { MachineSetSlotsSpec, MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
+import {
+  type MachineSetSlotsSpec,
+  type MachineSlot,
+  SlotWait,
+} from "../../../proto/gen/batuta/rollout_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
@@ -70,6 +74,8 @@ export interface SlotState {
   readonly isOldest?: boolean;
   /** Why waiting machines of the set get no slot; absent if they only wait for their turn. */
   readonly blocker?: Reason | undefined;
+  /** A changed machine of the set has failed. */
+  readonly isSetStopped?: boolean;
   /** The machine is a control plane of a cluster whose etcd is bootstrapped. */
   readonly joinsEtcd: boolean;
   /** Set if the cluster is locked. */
@@ -155,6 +161,7 @@ export function slotStateOf<T extends SlotUser>(statusType: T, purpose: SlotPurp
       ),
       ...slot?.wave && { isOldest: slot === slots[0] },
       blocker: blockerOf(ofSet?.spec),
+      ...ofSet?.spec.wait === SlotWait.STOPPED && { isSetStopped: true },
       clusterLock: findHold(holds, "modify")?.blocker,
       machineLock: isLeaving ? LEAVING : machineLockOf(node?.metadata),
       ...isLeaving && { isLeaving },

@@ -29,6 +29,7 @@ export function templateOf(name: string, talos = OLD, more = "", kubernetes = "1
 /** The clusters `a`, `b` and `c`, adopted by the source `fleet` with these settings. */
 export async function startSourceFleet(settings: object = {}) {
   let files: Files = Object.fromEntries([..."abc"].map((id) => [`${id}.yaml`, templateOf(id)]));
+  const remote = { isDown: false };
   const requests: SyncRequests = { sources: new Map() };
   const fleet = await startFleet((changes, state) => [gitSourceStatusController({
     changes,
@@ -38,6 +39,7 @@ export async function startSourceFleet(settings: object = {}) {
     requests,
     release: () => Promise.resolve(),
     fetchCommit(_remote, { known }) {
+      if (remote.isDown) return Promise.reject(new Error("no route to host"));
       const { commit, checkout } = commitOf(files);
       return Promise.resolve({ commit, hostKey: undefined, ...commit !== known && { checkout } });
     },
@@ -73,6 +75,7 @@ export async function startSourceFleet(settings: object = {}) {
   return {
     ...fleet,
     admin,
+    remote,
     requests,
     status,
     settle,

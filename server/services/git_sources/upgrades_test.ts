@@ -154,6 +154,10 @@ Deno.test("a suspended source and an invalid commit hold the waves", async () =>
   await fleet.push({ "c.yaml": "kind: Cluster\nname: [" });
   match(await fleet.configure({}), /^GitCommitInvalid/);
   deepEqual(fleet.versions(), [NEW, OLD, OLD]);
+  fleet.remote.isDown = true;
+  match(await fleet.settle(), /^GitFetchFailed/);
+  deepEqual(fleet.versions(), [NEW, OLD, OLD], "an outage of the remote ends no hold");
+  fleet.remote.isDown = false;
   await fleet.push(at(NEW));
   deepEqual(fleet.versions(), [NEW, NEW, OLD]);
 });

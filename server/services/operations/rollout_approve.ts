@@ -15,7 +15,6 @@ import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { lossOfRisk } from "../../../resources/reasons/risk_losses.ts";
-import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
 import {
   clusterOfRisk,
   ClusterRiskStatus,
@@ -114,7 +113,7 @@ export function expandApprove(context: VerbContext, target: Target): Expansion {
 
 function adviseWithoutRisk(state: StateView, cluster: string): string {
   const staged = listResources(state, StagedUpgrade).find(({ spec }) =>
-    ownsCluster(spec, cluster) && spec.code === StagedUpgradeReason.StagedUpgradeNeedsApproval.code
+    ownsCluster(spec, cluster) && spec.needsApproval
   );
   return staged
     ? `"${

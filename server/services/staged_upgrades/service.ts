@@ -44,7 +44,6 @@ import {
   StagedUpgradeConfig,
 } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { hasEnded, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
-import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
 import { StagedWrites } from "../../../resources/staged_upgrades/staged_writes.ts";
 import {
   progressOfWrite,
@@ -303,7 +302,7 @@ function checkCommand(name: string, spec: StagedUpgradeSpec, verb: Verb, cluster
   if (verb === Verb.RESUME && spec.observedPaused) {
     throw refusal('its spec has "paused: true"; remove that to resume it');
   }
-  if (verb === Verb.APPROVE && spec.code !== StagedUpgradeReason.StagedUpgradeNeedsApproval.code) {
+  if (verb === Verb.APPROVE && !spec.needsApproval) {
     throw refusal(`no wave waits for an approval; its status is: ${spec.message}`);
   }
   if (verb !== Verb.SKIP) return;
