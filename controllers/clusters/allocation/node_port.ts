@@ -19,7 +19,12 @@ import {
   MachineSetNode,
   NodeForceDestroyRequest,
 } from "../../../resources/cluster/machine_set.ts";
-import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import {
+  ANNOTATION_REPLACE,
+  ANNOTATION_REPLACES,
+  LABEL_CLUSTER,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
 import { withEtcdMutex } from "../../safety/etcd/mutex.ts";
 import { listCancelable } from "../../../resources/cluster/node_removal_rules.ts";
 import { allFinished } from "../../../lib/base/awaitable.ts";
@@ -40,6 +45,8 @@ export type NodeChange = NodeMarks & Pick<Metadata, "id">;
 export interface NodePort {
   /** The basis is the node. Also removes the node's owner. */
   edit(node: Node, marks: NodeMarks): Promise<void>;
+  /** Ends a node's replacement, unless a successor has been added: that would become a surplus. */
+  keep(node: Node): Promise<void>;
   /** The basis is the set's size and all its nodes, so half of a change set is never one. */
   write(
     set: Resource<typeof MachineSet>,
@@ -76,6 +83,16 @@ export function createNodePort(state: State & StateView): NodePort {
     });
   return {
     edit,
+    keep: (node) =>
+      withEtcdMutex(state, node.metadata.labels[LABEL_CLUSTER] ?? "", async () => {
+        const { id, labels, annotations: { [ANNOTATION_REPLACE]: _, ...annotations } } =
+          node.metadata;
+        const set = { [LABEL_MACHINE_SET]: labels[LABEL_MACHINE_SET] ?? "" };
+        const hasSuccessor = listResources(state, MachineSetNode, set).some(({ metadata }) =>
+          metadata.phase === "running" && metadata.annotations[ANNOTATION_REPLACES] === id
+        );
+        if (!hasSuccessor) await edit(node, { annotations });
+      }),
     listCancelable: (nodes) => listCancelable(nodes, lookupsOf(state)),
     write: ({ metadata: { id, labels }, spec }, nodes, changes) =>
       withEtcdMutex(state, labels[LABEL_CLUSTER] ?? "", async () => {

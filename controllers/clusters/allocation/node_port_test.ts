@@ -8,7 +8,11 @@ import {
   MachineSetNode,
   NodeForceDestroyRequest,
 } from "../../../resources/cluster/machine_set.ts";
-import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import {
+  ANNOTATION_REPLACE,
+  ANNOTATION_REPLACES,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
 import { createNodePort } from "./node_port.ts";
 import { fakeSet, fakeState } from "./testing.ts";
 
@@ -53,4 +57,20 @@ Deno.test("a removal that the server starts is not forced by an earlier release"
   const released = state.snapshot(NodeForceDestroyRequest).map(({ metadata }) => metadata.id);
   strictEqual(released.sort().join(), "removed,staying");
   await state.close();
+});
+
+Deno.test("a replacement is not withdrawn at the moment when its successor is added", async () => {
+  const { state, put } = fakeState();
+  const [port, labels] = [createNodePort(state), { [LABEL_MACHINE_SET]: "workers" }];
+  const set = put(MachineSet, "workers", fakeSet(2).spec);
+  const annotations = { [ANNOTATION_REPLACE]: "" };
+  const old = ["a", "b"].map((id) => put(MachineSetNode, id, {}, { labels, annotations }));
+  await Promise.all([
+    port.write(set, old, [{ id: "x", labels, annotations: { [ANNOTATION_REPLACES]: "a" } }]),
+    ...old.map((node) => port.keep(node)),
+  ]);
+  const replaced = state.snapshot(MachineSetNode).filter(({ metadata }) =>
+    ANNOTATION_REPLACE in metadata.annotations
+  );
+  strictEqual(replaced.map(({ metadata }) => metadata.id).join(), "a");
 });

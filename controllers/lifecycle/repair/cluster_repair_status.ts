@@ -24,7 +24,7 @@ import { type FinalCheckPorts, UNCHECKED } from "../../rollout/disruption/final_
 export interface RepairPorts {
   readonly talos: Pick<TalosApi, "reboot"> & FinalCheckPorts["talos"];
   readonly kubernetes: FinalCheckPorts["kubernetes"];
-  readonly nodes: Pick<NodePort, "edit">;
+  readonly nodes: Pick<NodePort, "edit" | "keep">;
   readonly clock: Clock;
 }
 
@@ -55,8 +55,8 @@ export function clusterRepairStatusController(ports: RepairPorts): Controller {
       const { [ANNOTATION_REPLACE]: successor = "", ...others } = action.node.metadata.annotations;
       // Only a user names a successor, and auto-repair never overrides that.
       if (successor !== "") return;
-      const mark = action.kind === "replace" ? { [ANNOTATION_REPLACE]: "" } : {};
-      await nodes.edit(action.node, { annotations: { ...others, ...mark } });
+      if (action.kind === "keep") return await nodes.keep(action.node);
+      await nodes.edit(action.node, { annotations: { ...others, [ANNOTATION_REPLACE]: "" } });
     },
   });
 }
