@@ -41,7 +41,7 @@ Deno.test("a repair waits for a restore, and skips a machine that is upgraded or
     clock: systemClock,
     talos: { reboot: unasked, readComponents: unasked, etcdStatus: unasked, etcdMembers: unasked },
     kubernetes: HEALTHY_KUBERNETES,
-    nodes: { edit: unasked },
+    nodes: { edit: unasked, keep: unasked },
   });
   await using harness = startHarness(controller);
   const labels = {
@@ -89,7 +89,7 @@ Deno.test("a repair skips a reachable machine that a rollout has broken", async 
     clock: systemClock,
     talos: { reboot: unasked, readComponents: unasked, etcdStatus: unasked, etcdMembers: unasked },
     kubernetes: HEALTHY_KUBERNETES,
-    nodes: { edit: unasked },
+    nodes: { edit: unasked, keep: unasked },
   }));
   const unready = ["broken", "off", "unhealthy-before", "unchanged"];
   for (const id of [...unready, "c1", "c2", "c3", "c4", "c5"]) {
@@ -125,7 +125,7 @@ Deno.test("a repair skips a machine that is out of service, or may be since a ba
     clock: systemClock,
     talos: { reboot: unasked, readComponents: unasked, etcdStatus: unasked, etcdMembers: unasked },
     kubernetes: HEALTHY_KUBERNETES,
-    nodes: { edit: unasked },
+    nodes: { edit: unasked, keep: unasked },
   }));
   const annotations = { [ANNOTATION_WAS_READY]: "" };
   for (const id of ["out", "drained", "c1", "c2", "c3", "c4", "c5"]) {
@@ -167,7 +167,7 @@ Deno.test("a rebooted machine that Talos reports ready must still pass the healt
       etcdMembers: unasked,
     },
     kubernetes: HEALTHY_KUBERNETES,
-    nodes: { edit: unasked },
+    nodes: { edit: unasked, keep: unasked },
   };
   await using harness = startHarness(
     clusterRepairStatusController(ports),

@@ -30,6 +30,7 @@ import {
   baselineOfChecks,
   changeMsOf,
   hasFailedElsewhere,
+  hasLostMachine,
   judgeChecks,
 } from "./check_outcomes.ts";
 import { type HealthCheck, keyOfCheck, listHealthChecks } from "./check_syntax.ts";
@@ -98,13 +99,16 @@ export async function withHealthChecks<T extends Observed>(
         maxAgeMs: Math.min(maxAgeMs, MAX_AGE_MS),
       }, signal),
     })));
+  const listMembers = () =>
+    reader.list(ClusterMachineStatus, { labels: { [LABEL_CLUSTER]: cluster } });
   if (before === "new") {
+    const { length: machines } = await listMembers();
     const taken = baselineOfChecks(await ask(checks, 0), {
       earlier: await listEarlierBaselines(id, cluster, reader),
       boot,
       nowMs: ports.clock.nowMs(),
     });
-    return { ...observed, evidence: { ...evidence, healthChecks: taken } };
+    return { ...observed, evidence: { ...evidence, healthChecks: { ...taken, machines } } };
   }
   const set = await reader.find(MachineSetSlots, labels[LABEL_MACHINE_SET] ?? "");
   const holdsSlot = set?.spec.slots.some((slot) => slot.machine === id);
@@ -134,10 +138,10 @@ export async function withHealthChecks<T extends Observed>(
     }
   }
   const failed = all.filter(({ result }) => result.kind !== "passed");
-  const members = failed.length === 0
-    ? []
-    : await reader.list(ClusterMachineStatus, { labels: { [LABEL_CLUSTER]: cluster } });
-  const isExplained = hasFailedElsewhere(members, { ...after, disruptions: later });
+  const members = failed.length > 0 && await listMembers();
+  const isExplained = members &&
+    (hasFailedElsewhere(members, { ...after, disruptions: later }) ||
+      hasLostMachine(members, before));
   // The other machine may need this slot for its fix. The check then holds the unchanged machines.
   const answers = isExplained && holdsSlot ? all.filter((each) => !failed.includes(each)) : all;
   const { findings, ...rest } = judgeChecks(answers, {

@@ -64,7 +64,7 @@ export interface AfterChange {
   readonly disruptions: ClusterDisruptionsSpec | undefined;
   /** For each requested drain: when its last pod left, or its machine went down. */
   readonly downSinceMs?: ReadonlyMap<string, number>;
-  /** By {@linkcode hasFailedElsewhere}. */
+  /** By {@linkcode hasFailedElsewhere} or {@linkcode hasLostMachine}. */
   readonly isExplained?: boolean;
   readonly boot: string;
   readonly nowMs: number;
@@ -109,6 +109,15 @@ export function hasFailedElsewhere(
     return since !== undefined && instantMs(since) >= instantMs(before.time) - UNNOTICED_MS &&
       ANNOTATION_WAS_READY in annotations && !excluded.has(id);
   });
+}
+
+/** Whether a machine has left the cluster since the baseline. A check may never recover from that. */
+export function hasLostMachine(
+  members: readonly Resource<typeof ClusterMachineStatus>[],
+  { time, machines }: HealthCheckBaseline,
+): boolean {
+  const older = members.filter(({ metadata }) => instantMs(metadata.created) <= instantMs(time));
+  return older.length < machines;
 }
 
 /** The findings of the checks that the baseline has, and the first check that is awaited. */

@@ -5,7 +5,6 @@
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import { etcdFaultOf, isEtcdMember } from "../../../controllers/safety/etcd/etcd_health.ts";
@@ -27,6 +26,7 @@ import { findQuorumLoss, hasQuorumWithout, listVoters } from "../fleet/quorum.ts
 import { isConnected, type Row } from "../fleet/row.ts";
 import { replaceMachines } from "./membership.ts";
 import { MAX_COMMANDS, namesOf, type Situation } from "./situation.ts";
+import { fixFailedChecks } from "./failed_checks.ts";
 
 function isDown(machine: Row): boolean {
   return !isConnected(machine) || !(machine.flags & MachineFlag.READY);
@@ -40,25 +40,15 @@ export async function repairMachines(situation: Situation): Promise<Remedy[]> {
   const lost = down.machines.filter(({ flags }) => !(flags & MachineFlag.OUT_OF_SERVICE));
   return [
     ...powerOn(down),
-    ...fixPods(situation),
+    ...fixFailedChecks({
+      ...situation,
+      machines: situation.machines.filter((one) => !isDown(one)),
+    }),
     ...withoutEtcd.map(fixEtcd),
     ...restart(others),
     ...skipWorkers(down),
     ...await replaceMachines({ ...down, machines: lost }),
   ];
-}
-
-/** A pod that is not ready keeps a changed machine from passing, also if the change is not the cause. */
-function fixPods({ reader, machines }: Situation): Remedy[] {
-  const awaiting = machines.filter((machine) =>
-    !isDown(machine) && peekResource(reader, MachineObservation, machine.id)?.spec.failedChecks
-      .some(({ check, item, isInconclusive }) =>
-        ["pods", "daemon-sets"].includes(check) && item && isInconclusive
-      )
-  );
-  if (awaiting.length === 0) return [];
-  const description = `Fix the error of the pod that is not ready on ${namesOf(...awaiting)}.`;
-  return [manualRemedy(description, "fixWorkload", NO_LOSS, awaiting)];
 }
 
 /** Whether a member's etcd has not started in a whole boot, beside a quorum. A reboot would repeat that. */

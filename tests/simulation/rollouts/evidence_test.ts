@@ -210,6 +210,17 @@ Deno.test("a health check that fails at the end of an earlier drain undoes no pa
   await expectFinished(fixture);
 });
 
+Deno.test("a health check that fails after the removal of another machine undoes no patch", async () => {
+  await using fixture = await startFixture({ ...SMALL, workers: 3 });
+  const { site } = fixture;
+  await addShopCheck(fixture, () => site.workers.length < 3);
+  await fixture.remove("worker-3");
+  await patchCanary(fixture, SYSCTL);
+  site.expect("the machine has not left yet", site.workers.length === 3);
+  await expectNoRollback(fixture, 5);
+  site.expect("the machine has left", site.workers.length === 2);
+});
+
 Deno.test("a health check that fails only with the patch undoes it", async () => {
   await using fixture = await startFixture(SMALL);
   await addShopCheck(fixture, () => fixture.site.workers.some(hasPatch));

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The remedies for a workload or a health check that fails on a changed machine for a cause of its own. @module */
+
+import { peekResource } from "../../../lib/cosi/typed.ts";
+import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
+import { manualRemedy, NO_LOSS, type Remedy } from "../../../resources/reasons/remedy.ts";
+import type { Row } from "../fleet/row.ts";
+import { namesOf, type Situation } from "./situation.ts";
+
+/** Lists repairs for the failures that prove nothing about the change, or that outlast its rollback. */
+export function fixFailedChecks({ reader, machines }: Situation): Remedy[] {
+  const failing = (...checks: readonly string[]): Row[] =>
+    machines.filter(({ id }) => {
+      const isRolledBack = peekResource(reader, ConfigRollback, id)?.spec.restored !== undefined;
+      return peekResource(reader, MachineObservation, id)?.spec.failedChecks.some((each) =>
+        checks.includes(each.check) && each.item && (each.isInconclusive || isRolledBack)
+      );
+    });
+  const [withPods, withChecks] = [failing("pods", "daemon-sets"), failing("health-checks")];
+  const fixPod = `Fix the error of the pod that is not ready on ${namesOf(...withPods)}.`;
+  const fixCheck = "Repair the application or the storage that the health check tests.";
+  return [
+    ...withPods.length > 0 ? [manualRemedy(fixPod, "fixWorkload", NO_LOSS, withPods)] : [],
+    ...withChecks.length > 0 ? [manualRemedy(fixCheck, "fixHealthCheck", NO_LOSS, withChecks)] : [],
+  ];
+}
