@@ -59,7 +59,8 @@ export class EtcdOracle implements EtcdJudge {
     }
     if (isSeen(databases.alarms.get("CORRUPT")?.sinceMs)) report("a member is corrupt");
     if (call === "compact" && !isFull) report("etcd is not full");
-    if (call === "disarm" && etcd.members.some((each) => databases.sizeOf(each) >= QUOTA_BYTES)) {
+    const members = etcd.members.filter(({ isLearner, isRunning }) => isRunning || !isLearner);
+    if (call === "disarm" && members.some((each) => databases.sizeOf(each) >= QUOTA_BYTES)) {
       report("a database is still full");
     }
     if (call !== "defragment" || member === undefined) return;

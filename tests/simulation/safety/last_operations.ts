@@ -24,7 +24,8 @@ const COPY_MS = 60_000;
 async function prepare(site: Site): Promise<void> {
   const { world, user } = site;
   await user.suspendSource(true);
-  const copied = world.chance.happens(0.3) && world.draw(user.staying(true));
+  const copied = world.chance.happens(0.3) &&
+    world.draw(user.staying(true).filter(({ isDead }) => !isDead));
   if (copied) {
     world.fault("copy", copied.id);
     copied.copiedUntilMs = world.nowMs + COPY_MS;
@@ -38,15 +39,21 @@ export async function restoreEtcd(site: Site): Promise<void> {
   const { world, user, client } = site;
   const worker = world.draw(user.staying(false));
   if (worker !== undefined) await user.takeOutOfService(worker, false, true);
+  // The server refuses a restore unless each control plane answers, or is named as lost.
+  const planes = user.staying(true);
+  for (const machine of planes) machine.switchOn();
+  const without = planes.filter(({ isDead }) => isDead).map(({ id }) => id);
   await waitUntil(site, 30_000);
+  await waitUntil(site, LIMIT_MS, () => planes.every((each) => each.isDead || each.isReady));
   await prepare(site);
   const { members: old } = world.etcd;
   world.command("restore etcd");
   user.isRestoringEtcd = true;
-  const spec = { request: "restore", snapshot: nameOfBackup(world.nowMs), noCopy: true };
+  const spec = { request: "restore", snapshot: nameOfBackup(world.nowMs), noCopy: true, without };
   await client.apply(() => [put(EtcdRecovery, CLUSTER, { spec })]);
   const isRestored = (): boolean =>
-    world.etcd.voters.filter((each) => !old.includes(each)).length === old.length;
+    world.etcd.voters.filter((each) => !old.includes(each)).length ===
+      planes.length - without.length;
   if (!await waitUntil(site, LIMIT_MS, isRestored)) {
     world.violate("progress", "etcd is not restored");
   }

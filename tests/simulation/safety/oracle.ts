@@ -261,8 +261,8 @@ export class Oracle {
     }
     // A reboot costs nothing if the member has no vote anyway, or had none when it was last asked.
     if (nowMs - this.#historyOf(machine).votelessMs <= UNSEEN_MS) return false;
-    // Two control planes cannot reboot without an interruption.
-    const needed = voters.length <= 2 && this.#user.controlPlanes <= 2
+    // Neither an only member nor two control planes can reboot without an interruption.
+    const needed = voters.length === 1 || voters.length === 2 && this.#user.controlPlanes <= 2
       ? others.length
       : Math.floor(voters.length / 2) + 1;
     return left < needed && `${left} of ${voters.length} members are left`;
