@@ -90,7 +90,7 @@ export async function servePeers(boot: Boot): Promise<void> {
   const { apis } = core.world.cluster(clusterIdOf(boot) ?? "");
   apis.set(core.hardware.address, {
     runsTrustd: () => boot.services.get("trustd")?.state === "Running",
-    isListening: () => boot.apid?.kind === "mtls",
+    isListening: () => boot.apid?.kind === "mtls" && boot.apiHang === undefined,
     servedTo: (roles) => createMachineApi(boot, "mtls", roles),
     facts: () => boot.config?.facts,
   });

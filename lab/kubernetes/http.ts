@@ -63,24 +63,33 @@ const REASONS: Readonly<Record<number, string>> = {
 };
 
 /** Serves one connection until either side ends it. Never rejects. */
-export async function serveHttp(stream: ByteStream, handler: HttpHandler): Promise<void> {
+export async function serveHttp(
+  stream: ByteStream,
+  handler: HttpHandler,
+  nowMs: () => number = Date.now,
+): Promise<void> {
   const reader = new Reader(stream);
   try {
     for (;;) {
       const request = await readRequest(reader);
       if (request === undefined) return;
       if (typeof request === "number") {
-        await writeReply(stream, {
-          status: request,
-          contentType: "text/plain",
-          body: REASONS[request] ?? "",
-        }, false);
+        await writeReply(
+          stream,
+          {
+            status: request,
+            contentType: "text/plain",
+            body: REASONS[request] ?? "",
+          },
+          nowMs(),
+          false,
+        );
         return;
       }
       const isLast = request.headers.get("connection")?.toLowerCase() === "close";
       const reply = handler(request);
       if ("speak" in reply) return await upgrade(stream, reply);
-      await writeReply(stream, reply, !isLast, request.method === "HEAD");
+      await writeReply(stream, reply, nowMs(), !isLast, request.method === "HEAD");
       if (isLast) return;
     }
   } catch {
@@ -188,13 +197,14 @@ function asUtf8(bytes: string | undefined): string | undefined {
 async function writeReply(
   stream: ByteStream,
   { status, contentType, body, mayCompress, endsAfterMs }: HttpReply,
+  nowMs: number,
   keepAlive: boolean,
   isHead = false,
 ): Promise<void> {
   const encoder = new TextEncoder();
   const head = (length: string): string =>
-    `HTTP/1.1 ${status} ${
-      REASONS[status] ?? "OK"
+    `HTTP/1.1 ${status} ${REASONS[status] ?? "OK"}\r\ndate: ${
+      new Date(nowMs).toUTCString()
     }\r\ncontent-type: ${contentType}\r\n${length}\r\n${
       keepAlive && typeof body === "string" ? "" : "connection: close\r\n"
     }\r\n`;

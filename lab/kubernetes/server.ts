@@ -60,7 +60,7 @@ export async function serveKubernetes(
         ...seconds > 0 && { endsAfterMs: 1_000 * seconds },
         mayCompress: headers.get("accept-encoding")?.includes("gzip") ?? false,
       };
-    });
+    }, () => state.nowMs());
   } catch {
     // The TLS layer has already reported a failed handshake to the client.
     stream.close();
