@@ -55,6 +55,12 @@ Deno.test("what Talos reports as broken is serious, and silence of the API is no
     [clusterOf({ diagnostics: [{ id: "kubelet-csr", message: "x" }] }), "serious TalosDiagnostic"],
     [clusterOf({ failedVolumes: [{ id: "u-db", error: "x" }] }), "serious VolumeFailed"],
     [clusterOf({ status: statusOf(Stage.MACHINE_STAGE_REBOOTING) }), "serious MachineRebooting"],
+    [
+      clusterOf({ status: statusOf(Stage.MACHINE_STAGE_RUNNING, "etcd not healthy") }, {
+        leaderless: ["cp-1"],
+      }),
+      "serious EtcdQuorumLost",
+    ],
     [clusterOf({}, { refusing: ["192.0.2.1:6443"] }), "serious KubernetesAPINotReady"],
     [clusterOf({}, { refusing: ["192.0.2.9:6443"], hasApi: false }), "serious KubernetesAPIDown"],
     [

@@ -62,6 +62,8 @@ export interface LiveCluster extends KubernetesApi {
   readonly failures: readonly string[];
   /** Its machine IDs are the nodes' names. A text says why no member has answered. */
   readonly etcd: Survey | string;
+  /** If no member has a quorum: the nodes whose etcd runs, and reports that it has no leader. */
+  readonly leaderless?: readonly string[];
 }
 
 async function readFaults({ session: { state } }: ReadNode) {
@@ -120,8 +122,10 @@ function causeOf(error: unknown): string {
   return formatError(error);
 }
 
-async function readEtcd(controlPlanes: readonly LiveNode[]): Promise<Survey | string> {
-  if (controlPlanes.length === 0) return "no control plane was read";
+async function readEtcd(
+  controlPlanes: readonly LiveNode[],
+): Promise<Pick<LiveCluster, "etcd" | "leaderless">> {
+  if (controlPlanes.length === 0) return { etcd: "no control plane was read" };
   const calls = etcdMembershipCalls({
     open: ({ address }) => {
       const node = controlPlanes.find((each) => each.address === address);
@@ -135,7 +139,13 @@ async function readEtcd(controlPlanes: readonly LiveNode[]): Promise<Survey | st
     boot: "",
   }));
   // Each call has a timeout of its own.
-  return await surveyEtcd(calls, targets, new AbortController().signal).catch(causeOf);
+  const { signal } = new AbortController();
+  const etcd = await surveyEtcd(calls, targets, signal).catch(causeOf);
+  const leaderless = await mapNodes(typeof etcd === "string" ? targets : [], async (target) => {
+    const status = await calls.etcdStatus(target, { signal }).catch(causeOf);
+    return typeof status !== "string" && status.leader === 0n ? target.machineId : [];
+  });
+  return { etcd, leaderless: leaderless.flat() };
 }
 
 export async function readLiveCluster(
@@ -163,7 +173,7 @@ export async function readLiveCluster(
     readEtcd(controlPlanes),
     connectKubernetes(routes, expected),
   ]);
-  const cluster = { isAdmin, isSelection, nodes, controlPlanes, failures, etcd, ...api };
+  const cluster = { isAdmin, isSelection, nodes, controlPlanes, failures, ...etcd, ...api };
   if (kubeconfig !== undefined) await requireSameCluster(cluster);
   return cluster;
 }

@@ -2,6 +2,7 @@
 
 /** Reports the nodes that are down or unhealthy, or that the report does not cover. @module */
 
+import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { readPlacementNode } from "../../../adapters/kubernetes/placement_objects.ts";
 import { readPressure } from "../../../adapters/kubernetes/objects.ts";
 import { whyReportedUnready } from "../../../controllers/clusters/machine_health.ts";
@@ -48,12 +49,27 @@ function checkReadiness({ status }: LiveNode): CheckLine[] {
   ];
 }
 
-function checkTalos(node: LiveNode): CheckLine[] {
+/** It comes first, because the advice for an unhealthy node would destroy etcd's last copy. */
+function checkQuorum({ leaderless = [], isSelection }: LiveCluster): CheckLine[] {
+  if (leaderless.length === 0) return [];
+  const lost = isSelection ? "may have lost" : "has lost";
+  return linesOf(
+    "serious",
+    EtcdReason.EtcdQuorumLost.code,
+    `etcd ${lost} its quorum: it runs without a leader on ${leaderless.join(", ")}`,
+    "Bring back the other control planes, or the network between them. Keep every one that still runs: it has the data.",
+  );
+}
+
+function checkTalos(node: LiveNode, { leaderless = [] }: LiveCluster): CheckLine[] {
   const reasons = [
     ...node.failedVolumes.map(({ id, error }) => LastingReason.VolumeFailed(id, error)),
     ...diagnosticFaults(node.diagnostics).map(({ reason }) => reason),
   ];
-  return [...reasons.map((reason) => lineOfReason("serious", reason)), ...checkReadiness(node)];
+  return [
+    ...reasons.map((reason) => lineOfReason("serious", reason)),
+    ...leaderless.includes(node.name) ? [] : checkReadiness(node),
+  ];
 }
 
 function checkApiServers({ refusing, hasApi, isSelection }: LiveCluster): CheckLine[] {
@@ -69,6 +85,7 @@ function checkApiServers({ refusing, hasApi, isSelection }: LiveCluster): CheckL
 
 export async function reportNodes(cluster: LiveCluster): Promise<readonly CheckLine[]> {
   return orPassed([
+    ...checkQuorum(cluster),
     ...cluster.failures.flatMap((failure) =>
       linesOf(
         "serious",
@@ -77,7 +94,7 @@ export async function reportNodes(cluster: LiveCluster): Promise<readonly CheckL
         "Check the node's power, and its port 50000. The other results leave it out.",
       )
     ),
-    ...onEachNode(cluster.nodes, checkTalos),
+    ...onEachNode(cluster.nodes, (node) => checkTalos(node, cluster)),
     ...checkApiServers(cluster),
     ...await attemptCheck("the readiness of Nodes", () => checkRegistered(cluster)),
   ], "every node answers and is Ready");
