@@ -159,6 +159,7 @@ import { stagedManifestsController } from "./fleet/staged_upgrades/manifests.ts"
 import { stagedStopController } from "./fleet/staged_upgrades/stop.ts";
 import { stagedUpgradeController } from "./fleet/staged_upgrades/staged_upgrade.ts";
 import { type BackendPort, backendStatusController } from "./fleet/system/backend_status.ts";
+import { type ObserveFaults, serverFaultController } from "./fleet/system/server_fault.ts";
 import { type TalosCachePort, talosSessionController } from "./machines/sessions/session.ts";
 import {
   type SessionHealthPort,
@@ -190,6 +191,7 @@ export interface Adapters
   extends BackupPorts, DiskKeyPort, ClusterSecretsPorts, KubernetesAdapters, NodeTokenPort {
   readonly clock: Clock;
   readonly backend: BackendPort;
+  readonly observeFaults: ObserveFaults;
   readonly peers: PeerTable;
   readonly talos: TalosApi & PartialEdits;
   readonly visit: OpenDedicatedSession;
@@ -252,6 +254,7 @@ function kubernetesControllers(adapters: Adapters): Controller[] {
 export function controllerCatalogue(adapters: Adapters): Controller[] {
   return [
     backendStatusController(adapters),
+    serverFaultController(adapters),
     machineController(),
     machineStatusController(),
     linkPeerController(adapters),

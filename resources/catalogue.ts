@@ -182,6 +182,8 @@ import {
   ChangePage,
   ClockCheckpoint,
   FeaturesConfig,
+  ResolvedName,
+  ServerFault,
   SysVersion,
 } from "./system/server.ts";
 import { Controller, Namespace, ResourceDefinition } from "./system/meta.ts";
@@ -335,6 +337,8 @@ export const CATALOGUE: readonly ResourceType[] = [
   MachineRequest,
   MachineRequestStatus,
   BackendStatus,
+  ServerFault,
+  ResolvedName,
   Controller,
   ControllerWait,
   FeaturesConfig,

@@ -185,7 +185,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["sessions/", "api/"],
     ["proxy/", "view/", "machine_services/", "json_api/"],
     ["changes/", "restore/", "metrics/"],
-    ["services/", "migrations/"],
+    ["services/", "migrations/", "self_check/"],
     ["start/"],
     ["serve.ts"],
   ],

@@ -3,6 +3,7 @@
 /** All reason codes, for lookups and for the generated reference. @module */
 
 import type { Reason, ReasonDefinition } from "../../lib/base/reason.ts";
+import { ServerReason } from "./server.ts";
 import { EngineReason } from "../../lib/cosi/reasons.ts";
 import type { Advice } from "./advice.ts";
 import { BackupReason } from "./backup.ts";
@@ -63,6 +64,7 @@ export const REASON_AREAS: readonly ReasonArea[] = [
   area("Git sources", GitSourceReason),
   area("Booting without the server", IndependenceReason),
   area("Findings of the doctor", DoctorReason),
+  area("Lost contact, and faults of the server", ServerReason),
   area("Storage and load of the server", StorageReason),
   area("Any resource", ResourceReason),
   area("Any controller", EngineReason),

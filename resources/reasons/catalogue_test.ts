@@ -101,6 +101,8 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     EndpointRemoved CoreDNSOnOneNode AccessInherited AccessOrphaned JoinHandshakeFailed
     EtcdQuorumLost EtcdNoSpace EtcdCorrupt EtcdNearQuota
     WorkloadWithoutRoom FirewallBlocksWorkload HealthCheckIneffective
+    ServerClockSkew WireGuardUnreachable ServerNameNotResolved ServerCertificateExpired
+    SiteUnreachable ClusterUnreachable
     DiskKeyNotStored ImagesNeedServer ClockUnconfirmed`,
 };
 

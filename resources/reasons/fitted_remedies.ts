@@ -16,6 +16,7 @@ const DESCRIPTIONS = {
   powerCycle: "Power-cycle the machine. It boots with the previous configuration.",
   repairMachines: "Power on or reboot a machine that is down. Replace it only if it is lost for good.",
   repairControlPlanes: "Power on or reboot a control plane that is down. Replace it only while etcd has a quorum.",
+  repairSite: "Power on the machines that are off. Replace them only if they are lost for good.",
   lostReboot: "If the console shows no boot, power the machine on.",
   restoreAddress: "Give the machine its former address, and reboot it. Do not wipe or replace it.",
   confirmHardware: "Confirm the new UUID, if you have moved the disk.",

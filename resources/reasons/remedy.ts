@@ -33,6 +33,7 @@ export type ManualStep =
   | "fixRegistry"
   | "raiseEtcdQuota"
   | "restoreAddress"
+  | "restoreNetwork"
   | "revertCommit";
 
 /** How a remedy is carried out. The values are published. */

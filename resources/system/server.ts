@@ -5,7 +5,11 @@
 import { defineResource } from "../../lib/cosi/resource.ts";
 import { FeaturesConfigSpecSchema, SysVersionSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { FOR_EVERYBODY, OF_SERVER } from "../permissions.ts";
-import { BackendStatusSpecSchema } from "../../proto/gen/batuta/status_pb.ts";
+import {
+  BackendStatusSpecSchema,
+  ResolvedNameSpecSchema,
+  ServerFaultSpecSchema,
+} from "../../proto/gen/batuta/status_pb.ts";
 import {
   AcmeCertificateSpecSchema,
   ClockCheckpointSpecSchema,
@@ -51,6 +55,27 @@ export const BackendStatus = defineResource({
     ],
   },
   ephemeral: true,
+});
+
+/** A fault of the server's clock, name, certificate or network; the ID is its reason code. */
+export const ServerFault = defineResource({
+  type: "ServerFaults.batuta.altlinux.org",
+  namespace: "ephemeral",
+  schema: ServerFaultSpecSchema,
+  writer: "controller",
+  permissions: OF_SERVER,
+  access: "readOnly",
+  display: { printColumns: [{ name: "Message", jsonPath: "{.message}" }] },
+  ephemeral: true,
+});
+
+/** A DNS name of the server that it has resolved itself; the ID is the name. */
+export const ResolvedName = defineResource({
+  type: "ResolvedNames.batuta.altlinux.org",
+  namespace: "default",
+  schema: ResolvedNameSpecSchema,
+  writer: "server/self_check/names.ts",
+  access: "hidden",
 });
 
 /** The server's ACME account and certificate, which a standby takes over. There is only one. */

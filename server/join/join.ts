@@ -63,7 +63,7 @@ export interface AdmissionMetrics {
 
 export interface JoinOptions {
   readonly state: StateCore;
-  readonly monitor: LinkMonitor;
+  readonly monitor: Omit<LinkMonitor, "listUnanswered">;
   readonly rules: AdmissionRules;
   readonly serverPublicKey: string;
   /** `host:port` each, in the order of preference. */

@@ -44,6 +44,12 @@ const PEERS_AT_ONCE = 250;
 /** How long an admitted machine is polled at the short interval, in ms. */
 const EXPECT_FOR_MS = 30_000;
 
+/** A machine repeats its handshake every 5 s, so six in a row have failed after this time. */
+const UNANSWERED_MS = 30_000;
+
+/** A running machine without a tunnel repeats its join request within this time. */
+const REJOIN_MS = 2 * PEER_DOWN_MS;
+
 export interface LinkMonitorOptions {
   readonly state: StateCore;
   readonly peers: PeerTable;
@@ -58,6 +64,8 @@ export interface LinkMonitor {
    * How long the machine's current key has been silent, in ms; `undefined` before the first poll.
    */
   silentMs(machineId: string): number | undefined;
+  /** The machines that still ask to join, but whose tunnel does not come up. */
+  listUnanswered(): string[];
   /** Polls until the signal aborts. Throws if the WireGuard device fails. */
   run(signal: AbortSignal): Promise<void>;
 }
@@ -69,6 +77,7 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
   // The key that each machine was admitted with, and the time of admission.
   const admitted = new Map<string, AdmittedKey>();
   const heard = new Map<string, PeerActivity>();
+  const joins = new Map<string, Joins>();
   let peerCount = 0;
   let isFirst = true;
   let lastReturnMs = -Infinity;
@@ -82,6 +91,7 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
     }
     const last = listen(heard, id, peer, now.nowMs);
     const connected = isUp(peer, now) && listenedMs(now, last.atMs) < PEER_SILENT_MS;
+    if (connected && admitted.get(id)?.publicKey === peer.publicKey) joins.delete(id);
     // Keep fast polling until the Link is stored as connected: the next poll retries a conflicting
     // write.
     if (connected && expected.get(id)?.publicKey === peer.publicKey) {
@@ -127,7 +137,7 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
     peerCount = ids.length;
     await lookAt(ids);
     isFirst = false;
-    for (const known of [heard, admitted]) {
+    for (const known of [heard, admitted, joins]) {
       for (const id of known.keys()) {
         if (state.peek(refOf(Link, id)) === undefined) known.delete(id);
       }
@@ -139,7 +149,12 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
         admitted.set(machineId, { publicKey, isKnownKey, sinceMs: clock.nowMs() });
       }
       expected.set(machineId, { publicKey, untilMs: clock.nowMs() + EXPECT_FOR_MS });
+      joins.set(machineId, nextJoin(joins.get(machineId), clock.nowMs()));
       nap.abort();
+    },
+    listUnanswered: () => {
+      const now = momentOf(clock);
+      return [...joins].flatMap(([id, join]) => isUnanswered(join, now) ? id : []);
     },
     silentMs: (machineId) => {
       if (isFirst) return undefined;
@@ -167,6 +182,21 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
       }
     },
   };
+}
+
+/** The first and the last join request of a machine that no handshake has followed. */
+interface Joins {
+  readonly firstMs: number;
+  readonly lastMs: number;
+}
+
+function nextJoin(before: Joins | undefined, nowMs: number): Joins {
+  const isRepeated = before !== undefined && nowMs - before.lastMs < REJOIN_MS;
+  return { firstMs: isRepeated ? before.firstMs : nowMs, lastMs: nowMs };
+}
+
+function isUnanswered({ firstMs, lastMs }: Joins, now: Moment): boolean {
+  return listenedMs(now, firstMs) >= UNANSWERED_MS && Math.abs(now.nowMs - lastMs) < REJOIN_MS;
 }
 
 interface AdmittedKey {

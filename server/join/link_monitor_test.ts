@@ -234,3 +234,25 @@ Deno.test("after a restart, a repeated join request does not disconnect a machin
   await look();
   strictEqual(peekResource(state, Link, ID)?.spec.connected, true);
 });
+
+Deno.test("a join is unanswered from 30 s on, while the machine keeps asking", async () => {
+  await using fixture = await startFixture();
+  const { monitor, stats, time } = fixture;
+  const after = async (ms: number): Promise<string[]> => {
+    time.nowMs += ms;
+    await fixture.look();
+    return monitor.listUnanswered();
+  };
+  stats.set(ID, peer("key-1", 0));
+  monitor.expect(ID, "key-1");
+  deepStrictEqual(await after(29_000), []);
+  deepStrictEqual(await after(1_000), [ID]);
+  deepStrictEqual(await after(270_000), [ID]);
+  monitor.expect(ID, "key-1", true);
+  deepStrictEqual(await after(1_000), [ID]);
+  deepStrictEqual(await after(600_000), []);
+  monitor.expect(ID, "key-1", true);
+  deepStrictEqual(await after(1_000), []);
+  stats.set(ID, peer("key-1", time.nowMs + 30_000, 1));
+  deepStrictEqual(await after(30_000), []);
+});

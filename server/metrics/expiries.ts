@@ -25,7 +25,7 @@ export interface CertificateFile extends Pick<Expiry, "kind" | "name"> {
 }
 
 /** The expiry time in Unix ms; NaN for an unreadable certificate, which gets no series. */
-function endOf(read: () => string): number {
+export function endOf(read: () => string): number {
   try {
     return Date.parse(new X509Certificate(read()).validTo);
   } catch {

@@ -48,6 +48,7 @@ import { kubernetesReleaseReconcilers } from "../seed/kubernetes_releases.ts";
 import { encodeToken } from "../seed/tokens.ts";
 import type { WatchedState } from "./store_health.ts";
 import { retryOnConflict } from "../../lib/base/retry.ts";
+import { selfChecks } from "./self_checks.ts";
 import { shutDownMachine } from "../../talos/shutdown.ts";
 import { keepOff } from "../services/operations/provider_power.ts";
 import { createClusterTeardownPort } from "./teardown_port.ts";
@@ -144,7 +145,7 @@ function reconcilersOf(
 export function startControllers(
   context: Context,
   { state, backend }: WatchedState,
-  { tunnel, afterTunnel, talos, talosCache, logs, sessions, discovery }: MachineChannel,
+  { tunnel, afterTunnel, talos, talosCache, logs, sessions, discovery, monitor }: MachineChannel,
   kubernetes: KubernetesAccess,
   { gitSources, changes, book, apiUrl }: WritePath & { readonly apiUrl: string },
   clock: Clock = context.clock,
@@ -154,6 +155,7 @@ export function startControllers(
   const controllers = controllerCatalogue({
     clock,
     backend,
+    observeFaults: selfChecks(context, state, { tunnel, monitor }),
     peers: tunnel.peers,
     talos,
     ...backupAdapters(context, state, tunnel.net, talos),

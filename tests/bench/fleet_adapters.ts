@@ -58,8 +58,12 @@ export function simulateMachines(state: StateView): MachineChannel {
     afterTunnel: new AsyncDisposableStack(),
     tunnel: {
       peers: { put: () => Promise.resolve() },
-      net: { listen: () => Promise.resolve(nobody as never) },
+      net: {
+        listen: () => Promise.resolve(nobody as never),
+        dial: () => Promise.reject(new Error("No API server tells its time")),
+      },
     },
+    monitor: { listUnanswered: () => [] },
     talos: simulateEtcd(state),
     // No machine leaves its cluster, so no entry is removed.
     discovery: { origins: ["https://discovery.invalid"] },

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { peekResource } from "../../lib/cosi/typed.ts";
+import { ServerFault } from "../../resources/system/server.ts";
+import { peekResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { ClusterRepairStatus } from "../../resources/maintenance/cluster_repair_status.ts";
 import { createCluster } from "./safety/cluster.ts";
 import { waitUntil } from "./safety/commands.ts";
@@ -53,3 +54,18 @@ Deno.test("auto-repair replaces a machine that has no power", async () => {
   await waitUntil(site, 10 * MINUTE_MS, () => listRepairs(site).includes("replace"));
   deepStrictEqual(listRepairs(site), ["unreachable", "replace"]);
 });
+
+for (const [code, isListed] of [["SiteUnreachable", true], ["ServerClockSkew", false]] as const) {
+  Deno.test(`auto-repair neither reboots nor replaces under ${code}, and then goes on`, async () => {
+    const { site, worker } = await startWithRepair(1);
+    await using _ = site;
+    const spec = { message: code, machines: isListed ? [worker.id] : [] };
+    await putResource(site.world.state, ServerFault, { id: code, spec });
+    worker.cutPower(Infinity);
+    await waitUntil(site, 10 * MINUTE_MS);
+    deepStrictEqual(listRepairs(site), []);
+    await removeResource(site.world.state, ServerFault, code);
+    await waitUntil(site, 10 * MINUTE_MS, () => listRepairs(site).includes("replace"));
+    deepStrictEqual(listRepairs(site), ["unreachable", "replace"]);
+  });
+}

@@ -2,6 +2,7 @@
 
 /** Finds clusters that are not ready, lack a backup, can be upgraded or had a revert. @module */
 
+import { ServerReason } from "../../../resources/reasons/server.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { AutoRevert_State } from "../../../proto/gen/batuta/incident_pb.ts";
@@ -67,7 +68,8 @@ function describeMachines({ healthy, total } = { healthy: 0, total: 0 }): string
 /** Absent for the problem of another resource, which a Reader of the cluster may not see. */
 function describeCause(problem: Problem | undefined): string | undefined {
   if (problem === undefined) return undefined;
-  const { ref, cluster, machine, reason: { message } } = problem;
+  const { ref, cluster, machine, reason: { message }, causedBy } = problem;
+  if (causedBy?.reason.code === ServerReason.ServerClockSkew.code) return causedBy.reason.message;
   if (machine !== undefined) return `${machine.name || ref.id}: ${message}`;
   return ref.id === cluster ? message : undefined;
 }

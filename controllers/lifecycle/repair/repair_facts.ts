@@ -3,6 +3,8 @@
 /** Reads the state of a cluster's machines that auto-repair depends on. @module */
 
 import type { Moment } from "../../../lib/base/listening.ts";
+import { ServerReason } from "../../../resources/reasons/server.ts";
+import { ServerFault } from "../../../resources/system/server.ts";
 import {
   lookup,
   many,
@@ -75,6 +77,7 @@ export const REPAIR_INPUTS = {
   etcd: one(EtcdDatabaseStatus),
   stored: one(ClusterRepairStatus),
   slots: lookup(MachineSetSlots, MachineDisruption, Link),
+  faults: lookup(ServerFault),
   budget: unread(one(ClusterDisruptions)),
   settings: unread(quiet(MACHINE_SETTINGS)),
   targets: OTHER_TARGETS,
@@ -152,6 +155,7 @@ export async function gatherRepairFacts(
   const { slots, changed } = await readSlots(inputs.statuses, reader);
   // A user may have taken such a machine out of service after the server's backup.
   const unread = new Set(inputs.holds.restore?.pending);
+  const findServerFault = await readServerFaults(reader);
   const members: RepairMember[] = [];
   for (const status of inputs.statuses) {
     const { id, labels, annotations } = status.metadata;
@@ -181,7 +185,7 @@ export async function gatherRepairFacts(
       notReadyReason: status.spec.ready ? undefined : reason.slice(0, MAX_REASON_LENGTH),
       skipReason: memberStateOf(status) === "outOfService"
         ? "it is out of service"
-        : doubt?.message ?? findSkipReason(status, node, slot?.purpose) ??
+        : findServerFault(id) ?? doubt?.message ?? findSkipReason(status, node, slot?.purpose) ??
           (unread.has(id) ? UNREAD : undefined) ??
           (changed.has(id) && LABEL_CONNECTED in labels ? CHANGED : undefined),
       node: node?.metadata.phase === "running" ? node : undefined,
@@ -199,6 +203,17 @@ export async function gatherRepairFacts(
     hold: describeHold(inputs.holds, ports.clock.nowMs()),
     hasEtcdAlarm: refusesWrites(inputs.etcd),
   };
+}
+
+/** Finds the fault of the server or the network that may be all that is wrong with a machine. */
+async function readServerFaults(reader: Reader): Promise<(id: string) => string | undefined> {
+  const faults = (await reader.list(ServerFault)).map(({ metadata, spec }) => ({
+    message: spec.message,
+    machines: metadata.id === ServerReason.ServerClockSkew.code
+      ? undefined
+      : new Set(spec.machines),
+  }));
+  return (id) => faults.find(({ machines }) => machines?.has(id) ?? true)?.message;
 }
 
 async function isStalled(id: string, reader: Reader): Promise<boolean> {

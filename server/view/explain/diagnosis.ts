@@ -16,6 +16,7 @@ import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { adviceOf } from "../../../resources/reasons/declared_remedies.ts";
 import { isSpecific, type Remedy } from "../../../resources/reasons/remedy.ts";
 import { cancelRemovals } from "../remedies/membership.ts";
+import { isServerCause, withServerFaults } from "./server_causes.ts";
 
 /** The recovery of a full etcd waits for these, so they come before it. */
 const BLOCKS_DEFRAGMENTATION = codesOf(EtcdReason.EtcdMemberUnhealthy, EtcdReason.EtcdDiskTooFull);
@@ -32,7 +33,7 @@ export async function diagnose(
   causes: readonly Cause[],
   limit: number,
 ): Promise<{ obstacles: Obstacle[]; omitted: number }> {
-  const all = groupProblems(causes, reader.nowMs).sort((a, b) =>
+  const all = groupProblems(withServerFaults(reader, causes), reader.nowMs).sort((a, b) =>
     byCauseFirst(a.obstacle, b.obstacle)
   );
   const obstacles = (await withRemedies(reader, all.slice(0, limit))).sort(byCauseFirst);
@@ -116,6 +117,7 @@ function priorityOf(problem: Obstacle): number[] {
   return [
     causedBy === "",
     code === EtcdReason.EtcdQuorumLost.code,
+    isServerCause(code) && symptoms.length > 0,
     isFault && [problem, ...symptoms].some((each) => BLOCKS_DEFRAGMENTATION.has(each.code)),
     isOutage && isFault,
     needsPerson || isOutage,

@@ -3,6 +3,7 @@
 /** Explains a resource as users see it: a machine as a whole, and a config patch by its machines. @module */
 
 import type { Reason } from "../../../lib/base/reason.ts";
+import { findingOfLostCluster } from "./lost_cluster.ts";
 import { type Metadata, type Ref, refOf } from "../../../lib/cosi/resource.ts";
 import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
@@ -72,6 +73,8 @@ export function createReader(
 export class Explainer {
   readonly #reader: ExplainReader;
   readonly #walk: Walk;
+  /** By cluster, because that finding reads all of its machines. */
+  readonly #lost = new Map<string, Explanation[]>();
 
   constructor(reader: ExplainReader) {
     this.#reader = reader;
@@ -131,6 +134,7 @@ export class Explainer {
       }));
     const unawaited = [
       ...this.#ofCluster(ref.id, findingOfQuorum),
+      ...this.#ofCluster(ref.id, findingOfLostCluster),
       ...this.#ofCluster(ref.id, findingOfRestore),
       ...this.#refusedMembers(ref.id),
       ...drained,
@@ -192,6 +196,10 @@ export class Explainer {
     }
     if (cause !== undefined && machine.cluster !== "") {
       because.push(...this.#ofCluster(machine.cluster, findingOfQuorum));
+      because.push(...this.#lost.getOrInsertComputed(
+        machine.cluster,
+        (cluster) => this.#ofCluster(cluster, findingOfLostCluster),
+      ));
     }
     return tree;
   }

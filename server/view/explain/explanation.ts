@@ -36,6 +36,8 @@ export interface Finding {
   readonly machine?: Row | undefined;
   /** The other machines that the reason names. */
   readonly named?: readonly Row[];
+  /** For a fault of the server: the UUIDs of the machines that it may keep from connecting. */
+  readonly cutsOff?: ReadonlySet<string>;
   readonly cluster?: string | undefined;
   readonly sinceMs?: number | undefined;
   readonly wait?: ControllerWaitSpec | undefined;

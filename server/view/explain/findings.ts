@@ -35,6 +35,8 @@ import {
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { listDrained } from "../../../resources/maintenance/drains.ts";
 import { API_WAITS } from "../fleet/suspects.ts";
+import { ServerFault } from "../../../resources/system/server.ts";
+import { findingOfServerFault } from "./server_causes.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
@@ -96,6 +98,8 @@ export function findingOfWait(
 ): Finding {
   const { findMachine } = reader;
   const { itemId, code, since, state } = wait;
+  const fault = wait.itemType === ServerFault.type && peekResource(reader, ServerFault, itemId);
+  if (fault) return findingOfServerFault(fault);
   let finding = findingOf(findMachine, itemId, reasonOfWait(wait));
   const { machine } = finding;
   if (machine?.cause !== undefined) {
@@ -158,8 +162,10 @@ function isApiDown(reader: FindingReader, cluster: string): boolean {
   if (isRecovering(peekResource(reader, EtcdRecoveryStatus, cluster))) return false;
   const selection = selectionOf({ [LABEL_CLUSTER]: cluster, [LABEL_CONTROL_PLANE_ROLE]: "" });
   const members = reader.snapshot(ClusterMachineStatus, selection).map(({ metadata }) => metadata);
+  // After the clock was set back, earlier writes lie in the future.
+  const isRecent = (ms: number): boolean => Math.abs(reader.nowMs - ms) < API_GRACE_MS;
   return !isControlPlaneChanging(members.flatMap(({ id }) => reader.findMachine(id) ?? [])) &&
-    reader.nowMs - Math.max(...[balancer.metadata, ...members].map(writtenMs)) >= API_GRACE_MS;
+    ![balancer.metadata, ...members].map(writtenMs).some(isRecent);
 }
 
 /** The finding for the differences from a restored state. An idle cluster has no wait for them. */

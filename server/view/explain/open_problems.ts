@@ -12,6 +12,7 @@
 
 import type { Clock } from "../../../lib/base/clock.ts";
 import { parseSeverity } from "../../../lib/base/reason.ts";
+import { findingOfLostCluster } from "./lost_cluster.ts";
 import { type Metadata, refOf, type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
 import { inSlices, longLoops } from "../../../lib/cosi/state/slices.ts";
 import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
@@ -109,12 +110,12 @@ export async function listOpenProblems(
     isOverdue(each.reason) ? ofStall(facts, each, faults) : []
   );
   const own = [...refusals, ...faults, ...stalls, ...lasting];
-  const quorums: OpenProblem[] = [];
+  const ofClusters: OpenProblem[] = [];
   await inSlices([...new Set(own.map(({ cluster }) => cluster))], (cluster) => {
-    quorums.push(...ofQuorum(facts, cluster));
+    ofClusters.push(...ofCluster(facts, cluster));
     return false;
   });
-  return linkSymptoms(withoutSymptoms([...quorums, ...own]));
+  return linkSymptoms(withoutSymptoms([...ofClusters, ...own]));
 }
 
 /** A wait that is normally no fault is one if an operation has exceeded its deadline in it. */
@@ -128,10 +129,12 @@ function ofStall(facts: Facts, overdue: OpenProblem, all: readonly OpenProblem[]
   return normal.filter((problem) => problem === stall);
 }
 
-function ofQuorum(facts: Facts, cluster: string): OpenProblem[] {
+function ofCluster(facts: Facts, cluster: string): OpenProblem[] {
   const ref = refOf(Cluster, cluster);
   const source = facts.state.peek(ref)?.metadata;
-  const finding = source && findingOfQuorum(readerIn(facts, cluster), cluster);
+  const reader = readerIn(facts, cluster);
+  const finding = source &&
+    (findingOfQuorum(reader, cluster) ?? findingOfLostCluster(reader, cluster));
   return finding ? [{ ...finding, ref, cluster, source, path: [] }] : [];
 }
 

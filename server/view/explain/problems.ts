@@ -4,12 +4,14 @@
 
 import { create } from "@bufbuild/protobuf";
 import {
+  codesOf,
   parseSeverity,
   type Reason,
   SEVERITIES,
   SHOW_WAIT_AFTER_MS,
 } from "../../../lib/base/reason.ts";
 import { listedNames } from "../../../lib/base/words.ts";
+import { ServerReason } from "../../../resources/reasons/server.ts";
 import type { Ref } from "../../../lib/cosi/resource.ts";
 import { type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
@@ -32,6 +34,9 @@ export interface Problem {
 
 const MAX_SYMPTOMS = 8;
 const MAX_REFS = 20;
+
+/** As symptoms, these only repeat that their machines are not connected. */
+const LOST_CONTACT = codesOf(ServerReason.SiteUnreachable, ServerReason.ClusterUnreachable);
 
 /** These blockers do not end by themselves within a minute. */
 const LASTING: ReadonlySet<string> = new Set([
@@ -103,6 +108,7 @@ export function groupProblems(all: readonly Cause[], nowMs: number): Problem[] {
     const { causedBy } = problem.first;
     const cause = causedBy && byKey.get(ownKeyOf(causedBy))?.obstacle;
     if (causedBy === undefined || cause === undefined) continue;
+    cause.clusters = [...new Set([...cause.clusters, ...problem.obstacle.clusters])].sort();
     cause.isOutage ||= problem.obstacle.isOutage && problem.obstacle.isFault;
     if (isOverdue(problem.obstacle)) {
       Object.assign(cause, { severity: "actionRequired", needsPerson: true, isFault: true });
@@ -125,7 +131,7 @@ function keyOf(cause: Cause): string {
 function symptomOf({ first, obstacle }: Problem): Obstacle[] {
   const { code, severity, count, machine, machineNames } = obstacle;
   const isFailedCall = first.wait?.state === "failing" && first.wait.code === code;
-  if (isFailedCall || obstacle.causedBy === code) return [];
+  if (isFailedCall || obstacle.causedBy === code || LOST_CONTACT.has(code)) return [];
   const reason = code === ClusterReason.KubernetesAPIDown.code ? first.general : obstacle.reason;
   return [create(ObstacleSchema, { code, severity, reason, count, machine, machineNames })];
 }

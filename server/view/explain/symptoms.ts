@@ -3,6 +3,8 @@
 /** Decides which findings are only symptoms of another finding. @module */
 
 import { codesOf } from "../../../lib/base/reason.ts";
+import { ServerReason } from "../../../resources/reasons/server.ts";
+import { serverCauseFinder } from "./server_causes.ts";
 import { EngineReason } from "../../../lib/cosi/reasons.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
@@ -123,15 +125,17 @@ interface Candidates {
   readonly ofControlPlane: Cause | undefined;
 }
 
-/** Sets `causedBy` in each symptom. A cause is never a symptom itself, and is in the same cluster. */
+/** Sets `causedBy` in each symptom. A cause is no symptom itself, and is of the cluster or the server. */
 export function linkSymptoms<C extends Cause>(all: readonly C[]): C[] {
   const byCluster = new Map<string | undefined, Candidates>();
   for (const [cluster, causes] of Map.groupBy(all, ({ cluster }) => cluster)) {
     if (cluster) byCluster.set(cluster, candidatesOf(causes));
   }
+  const findServerCause = serverCauseFinder(all);
   return all.map((finding) => {
     const candidates = byCluster.get(finding.cluster);
-    return { ...finding, causedBy: candidates && findRootCause(finding, candidates) };
+    const inCluster = candidates && findRootCause(finding, candidates);
+    return { ...finding, causedBy: findServerCause(inCluster ?? finding) ?? inCluster };
   });
 }
 
@@ -176,6 +180,8 @@ function findCause(finding: Cause, candidates: Candidates): Cause | undefined {
   if (isOverdue(finding.reason)) return findStall(finding, candidates.all);
   const quorumLoss = byCode.get(EtcdReason.EtcdQuorumLost.code);
   if (quorumLoss !== undefined && followsFromQuorumLoss(finding)) return quorumLoss;
+  const lost = byCode.get(ServerReason.ClusterUnreachable.code);
+  if (lost !== undefined && followsFromLostContact(finding)) return lost;
   const drift = candidates.drifts.get(ref.id);
   if (drift !== undefined && followsFromDrift(finding, drift)) return drift;
   if (NEEDS_ETCD.has(code)) return byCode.get(EtcdReason.EtcdNoSpace.code);
@@ -199,6 +205,12 @@ function followsFromQuorumLoss({ reason, machine, named = [] }: Cause): boolean 
     !isControlPlane(machine) && !isConnected(machine);
   if (isAboutLostWorker) return false;
   return reason.severity === "progress" || FOLLOWS_QUORUM_LOSS.has(reason.code);
+}
+
+/** A failed operation and a machine that is off are known, and keep their own advice. */
+function followsFromLostContact({ reason: { code, severity } }: Cause): boolean {
+  if (OPERATION_FAULTS.has(code) || code === MachineReason.MachinePoweredOff.code) return false;
+  return severity === "progress" || FOLLOWS_QUORUM_LOSS.has(code);
 }
 
 function followsFromDrift({ reason, sinceMs }: Cause, drift: Cause): boolean {

@@ -4,6 +4,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { codesOf, SHOW_WAIT_AFTER_MS } from "../../../lib/base/reason.ts";
+import { ServerReason } from "../../../resources/reasons/server.ts";
 import { writtenMs } from "../../../lib/cosi/resource.ts";
 import type { Operation } from "../../../proto/gen/batuta/progress_pb.ts";
 import {
@@ -46,6 +47,7 @@ const UNRELATED = codesOf(
 );
 /** These causes are shown above all operations. Their symptoms stop the steps. */
 const OF_NO_STEP = codesOf(
+  ...Object.values(ServerReason),
   EtcdReason.EtcdQuorumLost,
   JoinReason.NodeTokenMismatch,
   JoinReason.NodeTokenLost,

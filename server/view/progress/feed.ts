@@ -5,6 +5,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
 import { SHOW_WAIT_AFTER_MS } from "../../../lib/base/reason.ts";
+import { withServerFaults } from "../explain/server_causes.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
@@ -137,7 +138,8 @@ async function describeCluster(
   const rows = isRunning ? withRebootGrace(facts, nowMs) : facts.rows;
   const isIdle = !isRunning && blockers.every(({ kind }) => kind === Kind.RECONCILE);
   const causes = isIdle ? [] : causesOf(await new Explainer(reader).explain(refOf(Cluster, id)));
-  const obstacles = await withRemedies(reader, groupProblems(causes, nowMs).slice(0, MAX_PROBLEMS));
+  const problems = groupProblems(withServerFaults(reader, causes), nowMs);
+  const obstacles = await withRemedies(reader, problems.slice(0, MAX_PROBLEMS));
   const others = assignFaults(operations, findProblems(obstacles, rows), rows);
   for (const operation of operations) conclude(facts, operation, obstacles);
   const isHeld = blockers.some(({ isFailure }) => isFailure) ||

@@ -9,6 +9,7 @@
  * @module
  */
 
+import { repairSite } from "./lost_site.ts";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
 import { RolloutChange_Kind as Kind } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
@@ -160,6 +161,7 @@ export function createAdvisors(
     powerCycle,
     repairMachines: forNamed(repairMachines),
     repairControlPlanes,
+    repairSite,
     lostReboot: adviseLostReboot,
     restoreAddress,
     confirmHardware,

@@ -16,7 +16,7 @@ import { printTime } from "../../../resources/maintenance/pause.ts";
 import { commandRemedy, manualRemedy, type Remedy } from "../../../resources/reasons/remedy.ts";
 import { findQuorumLoss } from "../fleet/quorum.ts";
 import { isConnected, type Row } from "../fleet/row.ts";
-import { powerCycle, powerOn } from "./machines.ts";
+import { checkSilent, powerCycle, powerOn } from "./machines.ts";
 import { replaceMachines } from "./membership.ts";
 import { namesOf, type Situation } from "./situation.ts";
 import {
@@ -32,9 +32,11 @@ function isReachable(machine: Row): boolean {
 /** Brings the members back, or starts etcd again from a survivor or from a backup. */
 export function regainQuorum({ reader, cluster }: Situation): Remedy[] {
   const { down = [], survivors = [] } = findQuorumLoss(reader, cluster) ?? {};
+  const connected = { reader, cluster, machines: down.filter(isReachable) };
   const remedies = [
     ...powerOn({ machines: down }),
-    ...powerCycle({ reader, cluster, machines: down.filter(isReachable) }),
+    ...checkSilent(connected),
+    ...powerCycle(connected),
   ];
   const stale = peekResource(reader, EtcdRecoveryStatus, cluster)?.spec.stale ?? [];
   const all = [...survivors, ...down, ...stale.flatMap((id) => reader.findMachine(id) ?? [])];

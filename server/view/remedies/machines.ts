@@ -22,7 +22,7 @@ import {
 import { queuedRollouts } from "../../../resources/rollout/machine_rollouts.ts";
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 import { isQuorum } from "../../../controllers/safety/etcd/quorum.ts";
-import { findQuorumLoss, hasQuorumWithout, listVoters } from "../fleet/quorum.ts";
+import { findQuorumLoss, hasQuorumWithout, isPoweredOff, listVoters } from "../fleet/quorum.ts";
 import { isConnected, type Row } from "../fleet/row.ts";
 import { replaceMachines } from "./membership.ts";
 import { MAX_COMMANDS, namesOf, type Situation } from "./situation.ts";
@@ -80,7 +80,8 @@ export function repairControlPlanes(situation: Situation): Promise<Remedy[]> {
 export function powerOn({ machines }: Pick<Situation, "machines">): Remedy[] {
   const away = machines.filter((machine) => !isConnected(machine));
   if (away.length === 0) return [];
-  const description = `Power on ${namesOf(...away)}, or restore the network connection.`;
+  const description = `Power on ${namesOf(...away)}, or restore the network connection.` +
+    (away.every(isPoweredOff) ? "" : " If only that is lost, the pods still run.");
   return [manualRemedy(description, "powerOn", NO_LOSS, away)];
 }
 
@@ -138,8 +139,19 @@ export function restart({ reader, machines, cluster }: Situation): Remedy[] {
     lossOfRestart(restarted),
     [machine],
   );
-  const isSilent = peekResource(reader, ClusterMachineStatus, machine.id)?.spec.silentSince;
-  return [...isSilent ? [] : [reboot], ...powerCycle(restarted)];
+  const checks = checkSilent(restarted);
+  return [...checks.length > 0 ? checks : [reboot], ...powerCycle(restarted)];
+}
+
+/** A Talos API that does not answer is no evidence that its machine needs a reboot. */
+export function checkSilent({ reader, machines }: Restarted): Remedy[] {
+  const silent = machines.filter(({ id }) =>
+    peekResource(reader, ClusterMachineStatus, id)?.spec.silentSince
+  );
+  if (silent.length === 0) return [];
+  const description = `Check the power, the console and the network of ${namesOf(...silent)}. ` +
+    "The Talos API does not answer, but pods may still be running there.";
+  return [manualRemedy(description, "restoreNetwork", NO_LOSS, silent)];
 }
 
 /** Lets a rollout that has other machines to change continue without a worker. */

@@ -124,6 +124,7 @@ function fixWorkload({ world, workloads }: Site): void {
 
 const MANUAL_STEPS: Readonly<Record<ManualStep, Step>> = {
   manual: decline,
+  restoreNetwork: decline,
   powerOn,
   powerCycle,
   async addMachine(site, reading) {

@@ -34,6 +34,8 @@ export interface Activity extends Health {
 /** A cluster that is ready while a patch or a reboot is rolled out. */
 export const ROLLING_OUT: Activity = { tone: "changing", word: "rolling out", text: "" };
 
+const LOST = "no machine is connected to the server; the workloads may still be running";
+
 const WORDS = {
   talosUpgrade: "upgrading Talos",
   kubernetesUpgrade: "upgrading Kubernetes",
@@ -124,7 +126,9 @@ export function healthOf(
     return { tone: "changing", word: "creating", text };
   }
   const isPlanned = isPlannedDowntime(members.filter(({ isOutOfService }) => !isOutOfService));
-  if (total > 0 && connected === 0 && !isPlanned) return { tone: "offline", word: "offline", text };
+  if (total > 0 && connected === 0 && !isPlanned) {
+    return { tone: "attention", word: "unreachable", text: LOST };
+  }
   if (status.phase !== Phase.RUNNING) {
     return { tone: "changing", word: wordsOf(Phase[status.phase]), text };
   }

@@ -31,7 +31,7 @@ Deno.test("a lost or failed machine is a fault, also during a planned reboot", (
   deepEqual(badgeOf("running", "offline"), ["attention", "not ready"]);
   deepEqual(badgeOf("running", "changing", "offline"), ["attention", "not ready"]);
   deepEqual(badgeOf("running", "changing", "attention"), ["attention", "not ready"]);
-  deepEqual(badgeOf("offline"), ["offline", "offline"]);
+  deepEqual(badgeOf("offline"), ["attention", "unreachable"]);
 });
 
 Deno.test("the Kubernetes API has a minute to answer after a machine has become ready", () => {

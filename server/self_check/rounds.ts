@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Repeats the checks of the server itself, and streams their findings. @module */
+
+import { isDeepStrictEqual } from "node:util";
+import type { Fault } from "../../controllers/fleet/system/server_fault.ts";
+import { alignedPauseMs, type Clock } from "../../lib/base/clock.ts";
+import type { Observation } from "../../lib/cosi/observation.ts";
+import { MessageQueue } from "../../lib/rpc/stream/message_queue.ts";
+
+/** Looks for one kind of fault. */
+export interface SelfCheck {
+  /** The pause after a passed check. A jump of the clock ends it. */
+  readonly everyMs: number;
+  /** A fault is reported when this many rounds in a row have found it. */
+  readonly rounds: number;
+  /** After `unknown`, as after a fault, the check runs again in the next round. */
+  run(signal: AbortSignal): Verdict | Promise<Verdict>;
+}
+
+/** The result of a check. */
+export type Verdict = Fault | "passed" | "unknown";
+
+/** The time between two rounds. */
+export const ROUND_MS = 10_000;
+
+const JUMP_MS = 60_000;
+
+/** Runs each check in a loop of its own, because a lookup may hang. */
+export async function* observeFaults(
+  checks: readonly SelfCheck[],
+  clock: Clock,
+  signal: AbortSignal,
+): AsyncGenerator<Observation<Fault>> {
+  const stop = new AbortController();
+  const until = AbortSignal.any([signal, stop.signal]);
+  const changes = new MessageQueue<Observation<Fault>>({});
+  changes.push({ kind: "complete" });
+  Promise.all(checks.map((check) => repeat(check, clock, until, (each) => changes.push(each))))
+    .then(() => changes.end(), (error) => changes.fail(error));
+  try {
+    yield* changes;
+  } finally {
+    stop.abort();
+  }
+}
+
+async function repeat(
+  check: SelfCheck,
+  clock: Clock,
+  signal: AbortSignal,
+  report: (change: Observation<Fault>) => void,
+): Promise<void> {
+  let reported: Fault | undefined;
+  let failures = 0;
+  while (!signal.aborted) {
+    const verdict = await check.run(signal);
+    const fault = typeof verdict === "string" ? undefined : verdict;
+    failures = fault ? failures + 1 : 0;
+    const found = failures >= check.rounds ? fault : undefined;
+    if (found && !isDeepStrictEqual(found, reported)) {
+      report({ kind: "observed", id: found.reason.code, value: found });
+    }
+    if (reported && !found) report({ kind: "gone", id: reported.reason.code });
+    reported = found;
+    await pause(verdict === "passed" ? check.everyMs : ROUND_MS, clock, signal);
+  }
+}
+
+async function pause(ms: number, clock: Clock, signal: AbortSignal): Promise<void> {
+  for (let leftMs = ms; leftMs > 0 && !signal.aborted; leftMs -= ROUND_MS) {
+    const beforeMs = clock.nowMs();
+    await clock.sleep(alignedPauseMs(beforeMs, ROUND_MS), signal);
+    if (Math.abs(clock.nowMs() - beforeMs) > JUMP_MS) return;
+  }
+}
