@@ -259,6 +259,7 @@ export interface Resources {
   "securitystates.talos.dev": Schemas["SecurityStates.talos.dev"];
   "serverbackuprequests": Schemas["ServerBackupRequests.batuta.altlinux.org"];
   "serverbackupstatuses": Schemas["ServerBackupStatuses.batuta.altlinux.org"];
+  "serverfaults": Schemas["ServerFaults.batuta.altlinux.org"];
   "serverrestores": Schemas["ServerRestores.batuta.altlinux.org"];
   "serviceaccountstatuses": Schemas["ServiceAccountStatuses.omni.sidero.dev"];
   "services.v1alpha1.talos.dev": Schemas["Services.v1alpha1.talos.dev"];
@@ -670,6 +671,7 @@ export interface Schemas {
   "SecurityStates.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.runtime.SecurityStateSpec"]; protoSpec?: string; yamlSpec?: string };
   "ServerBackupRequests.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ServerBackupRequestSpec"]; protoSpec?: string; yamlSpec?: string };
   "ServerBackupStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ServerBackupStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ServerFaults.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ServerFaultSpec"]; protoSpec?: string; yamlSpec?: string };
   "ServerRestores.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ServerRestoreSpec"]; protoSpec?: string; yamlSpec?: string };
   "ServiceAccountStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ServiceAccountStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "Services.v1alpha1.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.v1alpha1.ServiceSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -1015,6 +1017,7 @@ export interface Schemas {
   "batuta.ServerBackupRequestSpec": { request: string };
   "batuta.ServerBackupStatusSpec": { interval?: string; location: string; isRunning: boolean; error: string; warning: string; lastBackupTime?: string; lastBackupAttempt?: string; lastBackup: string; size: string; isOnStateDisk: boolean; request: string; isScheduled: boolean };
   "batuta.ServerDependency": { code: string; message: string; nextStep: string; commands: string[] };
+  "batuta.ServerFaultSpec": { message: string; machines: string[] };
   "batuta.ServerRestoreSpec": { time?: string; machines: string[] };
   "batuta.SetSecretRequest": { cluster: string; name: string; value: string; force: boolean; restoreVersion: number };
   "batuta.SharedUUIDSpec": Record<string, never>;

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/status.proto.
  */
 export const file_batuta_status: GenFile = /*@__PURE__*/
-  fileDesc("ChNiYXR1dGEvc3RhdHVzLnByb3RvEgZiYXR1dGEifQoRQmFja2VuZFN0YXR1c1NwZWMSDAoEa2luZBgBIAEoCRIPCgdoZWFsdGh5GAIgASgIEg0KBWVycm9yGAMgASgJEhMKC2F1ZGl0X2Vycm9yGAQgASgJEhEKCWxvd19kaXNrcxgFIAMoCRISCgpvdmVybG9hZGVkGAYgASgIYgZwcm90bzM");
+  fileDesc("ChNiYXR1dGEvc3RhdHVzLnByb3RvEgZiYXR1dGEifQoRQmFja2VuZFN0YXR1c1NwZWMSDAoEa2luZBgBIAEoCRIPCgdoZWFsdGh5GAIgASgIEg0KBWVycm9yGAMgASgJEhMKC2F1ZGl0X2Vycm9yGAQgASgJEhEKCWxvd19kaXNrcxgFIAMoCRISCgpvdmVybG9hZGVkGAYgASgIIjQKD1NlcnZlckZhdWx0U3BlYxIPCgdtZXNzYWdlGAEgASgJEhAKCG1hY2hpbmVzGAIgAygJIhIKEFJlc29sdmVkTmFtZVNwZWNiBnByb3RvMw");
 
 /**
  * The health of the state store.
@@ -73,4 +73,45 @@ export type BackendStatusSpec = Message<"batuta.BackendStatusSpec"> & {
  */
 export const BackendStatusSpecSchema: GenMessage<BackendStatusSpec> = /*@__PURE__*/
   messageDesc(file_batuta_status, 0);
+
+/**
+ * A fault of the server's clock, name, certificate or network.
+ *
+ * @generated from message batuta.ServerFaultSpec
+ */
+export type ServerFaultSpec = Message<"batuta.ServerFaultSpec"> & {
+  /**
+   * @generated from field: string message = 1;
+   */
+  message: string;
+
+  /**
+   * The UUIDs of the disconnected machines that it may keep from connecting.
+   *
+   * @generated from field: repeated string machines = 2;
+   */
+  machines: string[];
+};
+
+/**
+ * Describes the message batuta.ServerFaultSpec.
+ * Use `create(ServerFaultSpecSchema)` to create a new message.
+ */
+export const ServerFaultSpecSchema: GenMessage<ServerFaultSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_status, 1);
+
+/**
+ * Has no content: the resource's ID is the name.
+ *
+ * @generated from message batuta.ResolvedNameSpec
+ */
+export type ResolvedNameSpec = Message<"batuta.ResolvedNameSpec"> & {
+};
+
+/**
+ * Describes the message batuta.ResolvedNameSpec.
+ * Use `create(ResolvedNameSpecSchema)` to create a new message.
+ */
+export const ResolvedNameSpecSchema: GenMessage<ResolvedNameSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_status, 2);
 
