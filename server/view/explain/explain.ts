@@ -46,6 +46,7 @@ import { type ExplainReader, MAX_DEPENDENTS, Walk } from "./walk.ts";
 import { explainLasting, listAffected } from "./lasting.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 
 /** The resources of one machine; all have its UUID as their ID. */
 const MACHINE_PARTS = [ClusterMachine, MachineSetNode, MachineStatus, Machine, Link];
@@ -132,7 +133,11 @@ export class Explainer {
         ...this.#leaf(id, reasonOfDrain(this.#reader.findMachine(id)?.cause)),
         ref: refOf(MachineStatus, id),
       }));
+    // Auto-repair waits at its rules.
+    const rules = refOf(ClusterMaintenance, ref.id);
+    const repair = this.#reader.peek(rules) && await this.#walk.resource(rules);
     const unawaited = [
+      ...repair?.because.length ? [repair] : [],
       ...this.#ofCluster(ref.id, findingOfQuorum),
       ...this.#ofCluster(ref.id, findingOfLostCluster),
       ...this.#ofCluster(ref.id, findingOfRestore),

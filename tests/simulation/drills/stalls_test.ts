@@ -5,6 +5,7 @@ import { match, ok, strictEqual } from "node:assert/strict";
 import { draftOf } from "../../../lib/cosi/typed.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ANNOTATION_REPLACE } from "../../../resources/labels.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import type { Remedy } from "../../../resources/reasons/remedy.ts";
 import { splitWords } from "../../../soulstack/hosts/ini.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
@@ -76,4 +77,17 @@ Deno.test("a replacement whose successor was taken can be canceled after the dea
   await follow(fixture, await awaitRemedy(fixture, /machine replace .* --cancel/, 20));
   await fixture.wait(1);
   ok(!fixture.site.waitCodes.includes("ProgressDeadlineExceeded"));
+});
+
+Deno.test("explain shows that auto-repair has given up", async () => {
+  await using fixture = await startFixture({ controlPlanes: 1, workers: 3, spares: 0 });
+  const spec = { repair: { after: "90s", replaceAfter: "90s" } };
+  await fixture.site.user.put(ClusterMaintenance, "one", { spec });
+  fixture.kill("worker-1");
+  await fixture.site.until("it gives up", () => fixture.site.waitCodes.includes("RepairAbandoned"));
+  await fixture.wait(0.5);
+  match(
+    (await fixture.runQuietly(["explain", "one"])).output,
+    /repair of worker-1: it needs a person/,
+  );
 });
