@@ -53,6 +53,8 @@ export class User {
   readonly #givenUpMs = new Map<Machine, number>();
   /** The overrides of each machine's last request, and when the request was last seen. */
   readonly #overrides = new Map<Machine, { pause: boolean; lock: boolean; seenMs: number }>();
+  /** The machines that had a request at the last step. */
+  readonly #requested = new Set<Machine>();
   readonly outOfService: OutOfService;
   readonly #world: World;
   readonly #client: Client;
@@ -121,6 +123,9 @@ export class User {
     const { machines, nowMs } = this.#world;
     this.#world.hasHadFault ||= this.talos.isBad || this.kubernetes.isBad;
     for (const machine of machines) {
+      // The end of a request gives the next operation its turn, also if no call was needed.
+      if (this.requestOf(machine) !== undefined) this.#requested.add(machine);
+      else if (this.#requested.delete(machine)) this.#world.advancedMs = nowMs;
       if (this.nodeOf(machine)?.phase === "tearingDown" || this.holds.has(machine)) {
         this.#givenUpMs.set(machine, nowMs);
       }
