@@ -11,6 +11,7 @@ import { splitWords } from "../../../soulstack/hosts/ini.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { listFaults } from "../world/health.ts";
 import { MINUTE_MS } from "../world/site.ts";
+import { addWorkloads } from "../applications/deployment.ts";
 
 /** Waits until `explain` prints a remedy whose command or description matches. */
 async function awaitRemedy(fixture: Fixture, text: RegExp, minutes: number): Promise<Remedy> {
@@ -57,6 +58,21 @@ Deno.test("a bad patch that reaches a broken machine can be undone after the dea
   const patch = 'machine: {udev: {rules: ["1"]}, kubelet: {extraArgs: {no-such-flag: x}}}';
   await fixture.patch("flag", patch, "--set workers");
   await follow(fixture, await awaitRemedy(fixture, /rollout undo/, 20));
+});
+
+Deno.test("a rollout that a pod with its own error has stopped goes on after the pod's fix", async () => {
+  await using fixture = await startFixture({ controlPlanes: 1, workers: 3, spares: 0 });
+  fixture.losses.judgesDrains = false;
+  const workloads = await addWorkloads(fixture.site, ["orphan"]);
+  await fixture.wait(1.5);
+  const host = workloads.podsOf("orphan")[0]?.machine;
+  await fixture.ctl("cluster set one --drain basic --canary-drain false");
+  await fixture.patch("rules", 'machine: {udev: {rules: ["1"]}}', "--set workers");
+  await fixture.site.until("the pod's machine reboots", () => host?.stage === "off");
+  workloads.hasConfigMap = false;
+  await awaitRemedy(fixture, /Fix the error of the pod that is not ready/, 20);
+  workloads.hasConfigMap = true;
+  await fixture.site.until("the cluster recovers", () => listFaults(fixture).length === 0);
 });
 
 Deno.test("a scale-up leaves the successor of a paused replacement alone", async () => {
