@@ -28,6 +28,7 @@ import {
   isUnobservable,
   keyOfFault,
 } from "../../safety/evidence/lasting_faults.ts";
+import { isOfHealthCheck } from "../../safety/probes/results.ts";
 import { FAILED_MS } from "../../safety/timers.ts";
 import { type Probe } from "../../../proto/gen/batuta/verification_pb.ts";
 import { isOwnFault } from "./own_faults.ts";
@@ -192,6 +193,7 @@ function findFailedProbe(facts: FailureFacts): Failure | undefined {
     summary: `the ${kind} probe fails`,
     detail,
     fault: "",
+    ...isOfHealthCheck(probe) && { isOfCluster: true },
   };
 }
 

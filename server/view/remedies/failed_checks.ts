@@ -3,21 +3,18 @@
 /** The remedies for a workload or a health check that fails on a changed machine for a cause of its own. @module */
 
 import { peekResource } from "../../../lib/cosi/typed.ts";
-import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import { manualRemedy, NO_LOSS, type Remedy } from "../../../resources/reasons/remedy.ts";
 import type { Row } from "../fleet/row.ts";
 import { namesOf, type Situation } from "./situation.ts";
 
-/** Lists repairs for the failures that prove nothing about the change, or that outlast its rollback. */
+/** Lists repairs for the failures that prove nothing about the change. */
 export function fixFailedChecks({ reader, machines }: Situation): Remedy[] {
   const failing = (...checks: readonly string[]): Row[] =>
-    machines.filter(({ id }) => {
-      const isRolledBack = peekResource(reader, ConfigRollback, id)?.spec.restored !== undefined;
-      return peekResource(reader, MachineObservation, id)?.spec.failedChecks.some((each) =>
-        checks.includes(each.check) && each.item && (each.isInconclusive || isRolledBack)
-      );
-    });
+    machines.filter(({ id }) =>
+      peekResource(reader, MachineObservation, id)?.spec.failedChecks
+        .some(({ check, item, isInconclusive }) => checks.includes(check) && item && isInconclusive)
+    );
   const [withPods, withChecks] = [failing("pods", "daemon-sets"), failing("health-checks")];
   const fixPod = `Fix the error of the pod that is not ready on ${namesOf(...withPods)}.`;
   const fixCheck = "Repair the application or the storage that the health check tests.";

@@ -12,6 +12,7 @@ import { type Fixture, startFixture } from "../world/fixture.ts";
 import { listFaults } from "../world/health.ts";
 import { MINUTE_MS } from "../world/site.ts";
 import { addWorkloads } from "../applications/deployment.ts";
+import { Pod } from "../applications/pod.ts";
 
 /** Waits until `explain` prints a remedy whose command or description matches. */
 async function awaitRemedy(fixture: Fixture, text: RegExp, minutes: number): Promise<Remedy> {
@@ -60,19 +61,29 @@ Deno.test("a bad patch that reaches a broken machine can be undone after the dea
   await follow(fixture, await awaitRemedy(fixture, /rollout undo/, 20));
 });
 
-Deno.test("a rollout that a pod with its own error has stopped goes on after the pod's fix", async () => {
+Deno.test("a rollout that a new pod with its own error has stopped goes on after the pod's fix", async () => {
   await using fixture = await startFixture({ controlPlanes: 1, workers: 3, spares: 0 });
+  const { site } = fixture;
   fixture.losses.judgesDrains = false;
-  const workloads = await addWorkloads(fixture.site, ["orphan"]);
+  const workloads = await addWorkloads(site, ["orphan"]);
   await fixture.wait(1.5);
-  const host = workloads.podsOf("orphan")[0]?.machine;
   await fixture.ctl("cluster set one --drain basic --canary-drain false");
   await fixture.patch("rules", 'machine: {udev: {rules: ["1"]}}', "--set workers");
-  await fixture.site.until("the pod's machine reboots", () => host?.stage === "off");
+  const canary = fixture.machine(await fixture.nextCall("reboot"));
+  // The replica is replaced on its node, by a pod that cannot start.
   workloads.hasConfigMap = false;
+  const pod = workloads.podsOf("orphan").find(({ machine }) => machine === canary);
+  ok(pod);
+  workloads.pods = workloads.pods.filter((each) => each !== pod);
+  const successor = new Pod(pod.owner, `${pod.name}-new`, fixture.world.nowMs);
+  successor.machine = canary;
+  workloads.pods.push(successor);
   await awaitRemedy(fixture, /Fix the error of the pod that is not ready/, 20);
   workloads.hasConfigMap = true;
-  await fixture.site.until("the cluster recovers", () => listFaults(fixture).length === 0);
+  await site.until(
+    "the rollout ends",
+    () => site.workers.every(({ config }) => config?.settings.udev === 1),
+  );
 });
 
 Deno.test("a scale-up leaves the successor of a paused replacement alone", async () => {

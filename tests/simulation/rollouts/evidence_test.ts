@@ -221,6 +221,20 @@ Deno.test("a health check that fails after the removal of another machine undoes
   site.expect("the machine has left", site.workers.length === 2);
 });
 
+Deno.test("the rollback for a health check's Job waits for its drain", async () => {
+  await using fixture = await startFixture(SMALL);
+  await fixture.addHealthCheck("passing");
+  const canary = await patchCanary(fixture, REBOOTING);
+  fixture.world.isJobFailing = true;
+  const node = fixture.world.nodes.get(canary.id);
+  await fixture.site.until("its application is back", () => node?.pods.has("application") === true);
+  fixture.blockDrain(canary.hostname);
+  await expectRollback(fixture);
+  await fixture.site.keeps("the machine keeps running", () => hasPatch(canary), 4 * MINUTE_MS);
+  if (node) node.isProtected = false;
+  await fixture.site.until("the machine loses the patch", () => !hasPatch(canary), 5 * MINUTE_MS);
+});
+
 Deno.test("a health check that fails only with the patch undoes it", async () => {
   await using fixture = await startFixture(SMALL);
   await addShopCheck(fixture, () => fixture.site.workers.some(hasPatch));
