@@ -54,10 +54,12 @@ Deno.test("a patch that breaks a new control plane before any canary can be undo
 Deno.test("a bad patch that reaches a broken machine can be undone after the deadline", async () => {
   await using fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 0 });
   await fixture.ctl("cluster set one --progress-deadline 5m");
-  fixture.crashKubelet("worker-1");
-  await fixture.wait(2);
+  fixture.blockDrain("worker-1", "worker-2");
   const patch = 'machine: {udev: {rules: ["1"]}, kubelet: {extraArgs: {no-such-flag: x}}}';
   await fixture.patch("flag", patch, "--set workers");
+  fixture.crashKubelet(await fixture.nextCall("cordon"));
+  await fixture.wait(1);
+  for (const node of fixture.world.nodes.values()) node.isProtected = false;
   await follow(fixture, await awaitRemedy(fixture, /rollout undo/, 20));
 });
 
