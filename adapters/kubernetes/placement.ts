@@ -30,8 +30,7 @@ export function blockerOf(
     conflictOf(pod, others);
 }
 
-/** How much of a resource the pods request. */
-export function usageOf(pods: readonly PlacementPod[], resource: string): number {
+function usageOf(pods: readonly PlacementPod[], resource: string): number {
   return pods.reduce((sum, { requests }) => sum + (requests[resource] ?? 0), 0);
 }
 

@@ -8,7 +8,7 @@
  */
 
 import { isEvictedByDrain } from "./objects.ts";
-import { type Blocker, conflictOf, nodeBlockerOf, shortageOf, usageOf } from "./placement.ts";
+import { type Blocker, conflictOf, nodeBlockerOf, shortageOf } from "./placement.ts";
 import type { Placement, PlacementNode, PlacementPod } from "./placement_objects.ts";
 
 /** Takes the room for a pod's replacement on another node. Returns false if there is none. */
@@ -20,8 +20,8 @@ type Kind = Blocker["kind"] | undefined;
 /** A node with its pods. */
 interface Load {
   readonly node: PlacementNode;
-  readonly pods: readonly PlacementPod[];
-  readonly usedOf: (resource: string) => number;
+  readonly pods: PlacementPod[];
+  readonly used: Map<string, number>;
 }
 
 /** The free room of a cluster. */
@@ -105,9 +105,20 @@ export function listBlockersElsewhere(pod: PlacementPod, nodes: readonly Placeme
 }
 
 function loadOf(node: PlacementNode, pods: readonly PlacementPod[]): Load {
-  const used = new Map<string, number>();
-  const sum = (resource: string): number => usageOf(pods, resource);
-  return { node, pods, usedOf: (resource) => used.getOrInsertComputed(resource, sum) };
+  const load = { node, pods: [], used: new Map<string, number>() };
+  for (const pod of pods) add(load, pod);
+  return load;
+}
+
+function add({ pods, used }: Load, pod: PlacementPod): void {
+  pods.push(pod);
+  for (const name in pod.requests) {
+    used.set(name, (used.get(name) ?? 0) + (pod.requests[name] ?? 0));
+  }
+}
+
+function hasResources(pod: PlacementPod, { node, used }: Load): boolean {
+  return !shortageOf(pod, node, (name) => used.get(name) ?? 0);
 }
 
 function roomOf(placement: Placement): Room {
@@ -121,16 +132,18 @@ function roomOf(placement: Placement): Room {
     const candidatesOf = (pod: PlacementPod): Load[] =>
       candidates.getOrInsertComputed(keyOf(pod, pod.requests), () => {
         const blockers = blockersOf(pod, nodes);
-        return open.filter(({ node, at, usedOf }) =>
-          !blockers[at] && !shortageOf(pod, node, usedOf)
-        );
+        return open.filter((load) => !blockers[load.at] && hasResources(pod, load));
       });
     return { podsOn, candidatesOf };
   });
 }
 
-function fits(pod: PlacementPod, { node, pods, usedOf }: Load): boolean {
-  return node.name !== pod.node && !shortageOf(pod, node, usedOf) && !conflictOf(pod, pods);
+function fits(pod: PlacementPod, load: Load): boolean {
+  return load.node.name !== pod.node && hasResources(pod, load) && !conflictOf(pod, load.pods);
+}
+
+function copyOf({ node, pods, used }: Load): Load {
+  return { node, pods: [...pods], used: new Map(used) };
 }
 
 /** Returns a function that begins a series of reservations on the schedulable nodes. */
@@ -141,7 +154,7 @@ export function findFreeRoom(placement: Placement): () => ReserveRoom {
       const found = roomOf(placement).candidatesOf(pod)
         .find((load) => fits(pod, planned.get(load) ?? load));
       if (found === undefined) return false;
-      planned.set(found, loadOf(found.node, [...(planned.get(found) ?? found).pods, pod]));
+      add(planned.getOrInsertComputed(found, copyOf), pod);
       return true;
     };
   };
