@@ -62,7 +62,16 @@ export function listerOf(
   );
 }
 
-/** The same lister, with `handle` for its errors. */
+/** The same without the cache, for a reader of all clusters. */
+export function oneTimeListerOf(...args: Parameters<typeof listerOf>): ListObjects {
+  const list = listerOf(...args);
+  return Object.assign((path: string) => list(path), {
+    reduced: <T>(collection: Collection<T>) =>
+      readCollection(list, { ...collection, isCached: false }),
+  });
+}
+
+/** A lister with `handle` for its errors. */
 export function withFallback(list: ListObjects, handle: (error: unknown) => never[]): ListObjects {
   return Object.assign((path: string) => list(path).catch(handle), {
     reduced: <T>(collection: Collection<T>) => readCollection(list, collection).catch(handle),

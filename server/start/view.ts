@@ -4,6 +4,7 @@
 
 import { systemClock } from "../../lib/base/clock.ts";
 import { peekResource } from "../../lib/cosi/typed.ts";
+import { oneTimeListerOf } from "../../adapters/kubernetes/collections.ts";
 import { findKubernetesTarget } from "../../controllers/shared/kubernetes_target.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import type { Service } from "../../lib/rpc/grpc/service.ts";
@@ -41,17 +42,17 @@ export function viewServices(
   const options = { ...parts, clock: systemClock, log: context.log, signal: context.signal };
   const { config, configPath } = context;
   const usage = startUsageSampling(context, parts.state, sessions, watches, parts.logs.usage);
-  const listObjects: ViewOptions["doctor"]["listObjects"] = async (cluster, path, signal) => {
+  const listerOf: ViewOptions["doctor"]["listerOf"] = async (cluster, signal) => {
     const target = await findKubernetesTarget(cluster, {
       find: (type, id) => Promise.resolve(peekResource(parts.state, type, id)),
     });
-    return target === undefined ? [] : await api.list(target, path, { signal });
+    return target ? oneTimeListerOf(api, target, { signal }) : () => Promise.resolve([]);
   };
   return [
     createViewService({
       ...options,
       fleet: sharedFleet(context, parts.state),
-      doctor: { config, configPath, expiries: expiriesOf(context, parts.state), listObjects },
+      doctor: { config, configPath, expiries: expiriesOf(context, parts.state), listerOf },
       usage,
       announcements: context.announcements,
       readableChanges,

@@ -192,7 +192,9 @@ function listKeptRollouts({ stored, attempts }: DrainFacts): RolloutWorkloads[] 
 
 /** Between two drains nobody looks at the pods, so an unready one may have recovered meanwhile. */
 function withoutTimer(record: TrackedWorkload): TrackedWorkload {
-  return record.expectedReady > 0 ? record : { ...record, awaitedPod: "" };
+  return record.expectedReady > 0 || record.awaitedPod === ""
+    ? record
+    : { ...record, awaitedPod: "" };
 }
 
 /** If the API has not answered since before the rollout, the change may be its fix. */

@@ -43,7 +43,7 @@ async function setUp() {
       findMachine: () => undefined,
       expiries: () => [],
       readsAll: () => true,
-      listObjects: () => Promise.resolve([]),
+      listerOf: () => Promise.resolve(() => Promise.resolve([])),
       ...more,
     });
   const find = async (code: string, more: Partial<DoctorFacts> = {}) =>
@@ -208,18 +208,20 @@ Deno.test("diagnose() names a PodDisruptionBudget that blocks a drain, or says t
     metadata: { namespace: "shop", name: "db" },
     status: { expectedPods: 1, desiredHealthy: 1 },
   };
-  const listObjects: DoctorFacts["listObjects"] = (_cluster, path) =>
+  const list = (path: string) =>
     path.includes("cnpg")
       ? Promise.reject(new CodedError("notFound", "no such kind"))
       : Promise.resolve(path.endsWith("budgets") ? [budget] : []);
-  deepStrictEqual(await find("DrainBlockedByPDB", { listObjects }), [], "its API is not ready");
+  const listerOf = () => Promise.resolve(list);
+  deepStrictEqual(await find("DrainBlockedByPDB", { listerOf }), [], "its API is not ready");
   const spec = { kubernetesAPIReady: true, machines: { total: 3 } };
   await putResource(state, ClusterStatus, { id: "prod", spec });
-  const [found] = await find("DrainBlockedByPDB", { listObjects });
+  const [found] = await find("DrainBlockedByPDB", { listerOf });
   match(`${found?.cluster} ${found?.message}`, /^prod PodDisruptionBudget shop\/db can never/);
-  deepStrictEqual(await find("DrainBlockedByPDB", { listObjects, readsAll: () => false }), []);
+  deepStrictEqual(await find("DrainBlockedByPDB", { listerOf, readsAll: () => false }), []);
   const [unknown] = await find("SurveyIncomplete", {
-    listObjects: () => Promise.reject(new CodedError("unavailable", "no answer")),
+    listerOf: () =>
+      Promise.resolve(() => Promise.reject(new CodedError("unavailable", "no answer"))),
   });
   match(unknown?.message ?? "", /^not checked: PodDisruptionBudgets .*no answer/);
 });

@@ -3,7 +3,7 @@
 /** What the doctor's checks read, and what they return. @module */
 
 import { create } from "@bufbuild/protobuf";
-import type { Tree } from "../../../adapters/kubernetes/objects.ts";
+import type { ListObjects } from "../../../adapters/kubernetes/collections.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import type { Expiry } from "../../../controllers/fleet/alerts/server.ts";
@@ -26,12 +26,8 @@ export interface DoctorSource {
   /** The configuration file on the server's host, if the server was started with one. */
   readonly configPath: string | undefined;
   readonly expiries: () => readonly Expiry[];
-  /** Lists a collection of a cluster's Kubernetes API. */
-  readonly listObjects: (
-    cluster: string,
-    path: string,
-    signal: AbortSignal,
-  ) => Promise<readonly Tree[]>;
+  /** Lists the objects of a cluster's Kubernetes API, until the signal aborts. */
+  readonly listerOf: (cluster: string, signal: AbortSignal) => Promise<ListObjects>;
 }
 
 /** The facts for one caller. */

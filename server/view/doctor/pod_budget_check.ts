@@ -2,6 +2,7 @@
 
 /** The doctor's findings for PodDisruptionBudgets that would block the next drain. @module */
 
+import { noneIfNotFound, withFallback } from "../../../adapters/kubernetes/collections.ts";
 import { limitConcurrency } from "../../../lib/base/concurrency_limit.ts";
 import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
@@ -19,17 +20,13 @@ const PARALLEL_CLUSTERS = 8;
 
 /** Asks each cluster whose API is ready. The status of any other reports that. */
 export async function checkPodBudgets(
-  { state, readsAll, listObjects }: DoctorFacts,
+  { state, readsAll, listerOf }: DoctorFacts,
 ): Promise<Finding[]> {
   const [signal, limit] = [AbortSignal.timeout(LOOKUP_MS), limitConcurrency(PARALLEL_CLUSTERS)];
   const check = async (cluster: string): Promise<Finding[]> => {
     try {
-      const texts = await describeBlockingBudgets((path) =>
-        listObjects(cluster, path, signal).catch((error) => {
-          if (codeOf(error) !== "notFound") throw error;
-          return [];
-        })
-      );
+      const list = await listerOf(cluster, signal);
+      const texts = await describeBlockingBudgets(withFallback(list, noneIfNotFound));
       return texts.map((text) => findingOf(RemovalReason.DrainBlockedByPDB(text), { cluster }));
     } catch (error) {
       if (codeOf(error) === undefined && !signal.aborted) throw error;
