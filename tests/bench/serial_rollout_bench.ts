@@ -2,8 +2,8 @@
 
 /**
  * Measures the server's CPU for a patch that reaches one worker at a time, with 30 pods on each. Only
- * some workers after the canary are measured, while all others still wait, and the server's idle CPU is
- * subtracted. The sizes are numbers of workers, at least eight.
+ * the third to twelfth workers are measured, while all others still wait. The sizes are numbers of
+ * workers, at least twelve.
  *
  * @module
  */
@@ -26,8 +26,8 @@ import {
   startCluster,
 } from "./rollout_site.ts";
 
-const [SKIPPED, TURNS] = [2, sized(4, 1)];
-const [SETTLE_MS, IDLE_MS] = sized([10_000, 15_000], [0, 1_000]);
+const [SKIPPED, TURNS] = [2, sized(10, 1)];
+const SETTLE_MS = sized(10_000, 0);
 const ROLLOUT_MS = 30 * 60_000;
 
 /** The CPU for each worker of the current executable, by size. */
@@ -41,9 +41,6 @@ async function measure(program: string, workers: number): Promise<Figure[]> {
   await lab.ask({ pods: PODS_PER_NODE * workers });
   await createResource(state, ClusterMaintenance, CLUSTER, { controlPlaneWatch: "2s" });
   await systemClock.sleep(SETTLE_MS);
-  const restedMs = await cpuMs(pid);
-  await systemClock.sleep(IDLE_MS);
-  const idleShare = (await cpuMs(pid) - restedMs) / IDLE_MS;
 
   const signal = AbortSignal.timeout(ROLLOUT_MS);
   await labelWorkers(server);
@@ -53,12 +50,11 @@ async function measure(program: string, workers: number): Promise<Figure[]> {
   await untilAll(state, HAS_LABEL, SKIPPED + TURNS, signal);
   const [seconds, cpuSeconds] = [secondsSince(startMs), (await cpuMs(pid) - beforeMs) / 1000];
   console.error(describeCounts(await readCounts(apiPort, counts), TURNS));
-  const cost = (cpuSeconds - idleShare * seconds) / TURNS;
+  const cost = cpuSeconds / TURNS;
   COSTS.getOrInsert(workers, cost);
   const name = `${workers.toLocaleString("en")} workers`;
   return [
     [`${name}: CPU for each worker`, 1000 * cost, "ms"],
-    [`${name}: idle CPU`, 100 * idleShare, "% of a core"],
     [`${name}: time for each worker`, seconds / TURNS, "s"],
   ];
 }

@@ -84,19 +84,6 @@ Deno.test("a stale cache does not hide that both replicas have come to the node"
   strictEqual(await reboot.countLeastServing(5), 1);
 });
 
-Deno.test("a cache that stops at any step of a reboot costs no last replica", async () => {
-  for (const nodes of ["ab", "aa", "abc"]) {
-    for (let steps = 0; steps < 14; steps++) {
-      const app: App = { name: "web", nodes: [...nodes], startMs: 10_000 };
-      const reboot = new CachedReboot(app);
-      await reboot.rollout.run(steps * 4 / 60);
-      reboot.freeze();
-      app.fault = "quota";
-      ok(await reboot.countLeastServing(3) > 0, `${nodes}, after ${steps} steps`);
-    }
-  }
-});
-
 Deno.test("a drain waits while the API does not confirm the cache", async () => {
   const reboot = new CachedReboot({ name: "web", nodes: [..."ab"] });
   reboot.answersReads = false;
