@@ -305,6 +305,9 @@ Deno.test("the connections of concurrent calls are reused until they fail or exp
   strictEqual(await dialsOf(1), 0);
   nowMs += 50_000;
   strictEqual(await dialsOf(2), 1, "the unused connection has expired");
+  nowMs -= 3_600_000;
+  await dialsOf(2);
+  strictEqual(await dialsOf(2), 2, "no connection outlasts a correction of the clock");
 });
 
 Deno.test("a connection in steady use does not outlive its certificate", async () => {

@@ -244,7 +244,8 @@ function createPool(options: KubernetesCallerOptions): Pool {
   const roundTrips = new RoundTrips();
   let isClosed = false;
   const keep = (key: string, connection: HttpConnection, openedMs: number): void => {
-    const isOld = Math.abs(clock.nowMs() - openedMs) > REUSED_FOR_MS;
+    // After the clock was set back, the certificate of the handshake may not be valid yet.
+    const isOld = clock.nowMs() < openedMs || clock.nowMs() - openedMs > REUSED_FOR_MS;
     if (isClosed || isOld || !connection.isReusable) return connection.close();
     idle.put({ key, connection, openedMs, sinceMs: clock.nowMs() });
   };

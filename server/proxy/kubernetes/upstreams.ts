@@ -64,6 +64,11 @@ const REUSED_FOR_MS = 3_600_000;
  */
 const GIVE_UP_AFTER_MS = 30_000;
 
+/** After the clock was set back, the certificate of the handshake may not be valid yet. */
+function isTooOld({ openedMs }: Connection, nowMs: number): boolean {
+  return nowMs < openedMs || nowMs - openedMs > REUSED_FOR_MS;
+}
+
 /** The connections of all clusters. */
 export class Upstreams {
   readonly #planes: UpstreamConnector;
@@ -161,7 +166,7 @@ export class Upstreams {
   give(upstream: Upstream): void {
     const idle = this.#idle.get(upstream.clusterUuid) ?? new Map<Upstream, number>();
     const nowMs = this.#nowMs();
-    if (idle.size >= MAX_IDLE_PER_CLUSTER || nowMs - upstream.openedMs > REUSED_FOR_MS) {
+    if (idle.size >= MAX_IDLE_PER_CLUSTER || isTooOld(upstream, nowMs)) {
       return this.drop(upstream);
     }
     this.#idle.set(upstream.clusterUuid, idle.set(upstream, nowMs));
@@ -187,7 +192,7 @@ export class Upstreams {
     }
     for (const sessions of this.#sessions.values()) {
       for (const [session, connection] of sessions) {
-        const isOld = nowMs - connection.openedMs > REUSED_FOR_MS;
+        const isOld = isTooOld(connection, nowMs);
         if (this.#hasFailed(connection, nowMs)) session.close();
         else if (isOld || this.#isFailing(connection.endpoint)) session.drain();
       }
