@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok } from "node:assert/strict";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ANNOTATION_WAS_READY } from "../../../resources/labels.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
@@ -72,4 +73,20 @@ Deno.test("a wrong clock explains unhealthy machines, and nobody is told to rebo
   const remedies = (await cluster.explain()).flatMap(({ remedies }) => remedies);
   match(remedies[0]?.description ?? "", /^Correct the clock/);
   ok(remedies.every(({ loss }) => loss === "none"));
+});
+
+Deno.test("a Talos API that is silent is checked before any reboot, also without a quorum", async () => {
+  const noQuorum = { "cp-1": "unhealthy", "cp-2": "disconnected" } as const;
+  for (const [others, code] of [[{}, "MachineUnhealthy"], [noQuorum, "EtcdQuorumLost"]] as const) {
+    const cluster = new StagedCluster({ ...others, "cp-3": "silent" });
+    const [first] = await cluster.explain();
+    const actions = first?.remedies.map(({ action }) => action).filter((one) => one !== "powerOn");
+    deepStrictEqual([first?.code, actions?.slice(0, 2)], [code, ["restoreNetwork", "powerCycle"]]);
+  }
+});
+
+Deno.test("control planes that the server is changing may have rebooted unannounced", async () => {
+  const slots = ALL.map((machine) => ({ machine }));
+  const cluster = lostCluster().put(MachineSetSlots, "", { spec: { slots } });
+  deepStrictEqual(await causesOf(cluster), ["MachineDisconnected"]);
 });

@@ -35,6 +35,7 @@ const CONDITIONS = {
   ready: { stage: Stage.RUNNING, etcd: "healthy" },
   unhealthy: { stage: Stage.RUNNING, etcd: "etcd is not healthy" },
   withoutKubelet: { stage: Stage.RUNNING, etcd: "healthy" },
+  silent: { stage: Stage.RUNNING, etcd: "the health of etcd is not known yet" },
   disconnected: { stage: Stage.RUNNING, etcd: UNREACHABLE },
   off: { stage: Stage.SHUTTING_DOWN, etcd: UNREACHABLE },
   rebooting: { stage: Stage.REBOOTING, etcd: UNREACHABLE },
@@ -78,7 +79,12 @@ export class StagedCluster {
     this.put(ClusterMachineStatus, id, {
       labels,
       annotations,
-      spec: { stage, ready, configUpToDate: true },
+      spec: {
+        stage,
+        ready,
+        configUpToDate: true,
+        ...condition === "silent" && { silentSince: {} },
+      },
     });
     if (!ready) this.wait(connected ? NOT_READY : MachineReason.MachineDisconnected(), hostname);
   }
