@@ -34,6 +34,11 @@ function checkQuorum({ etcd, controlPlanes }: LiveCluster): readonly CheckLine[]
       "Run three control planes, or keep recent etcd snapshots outside the cluster.",
     );
   }
+  // The section on etcd has the alarm, which is the cause.
+  const alarms = [...etcd.statuses?.values() ?? []].flatMap(({ alarms = [] }) => alarms);
+  if (alarms.some(({ type }) => type === "CORRUPT")) {
+    return [notChecked("etcd's quorum", "a member is corrupt")];
+  }
   const serving = [...etcd.alive.values()].map(({ machineId }) => machineId);
   const risks = controlPlanes.filter(({ name }) => serving.includes(name)).flatMap(({ name }) =>
     findQuorumRisk(etcd, { reboots: name }) ?? []
