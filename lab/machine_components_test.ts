@@ -56,6 +56,40 @@ Deno.test("Talos stays ready after a fatal flag for a static pod, until it has p
     }
   }));
 
+Deno.test("on Talos 1.14, a missing document stops the API server", () =>
+  withControlPlanes({ talosVersion: "v1.14.1" }, async ({ first, until }) => {
+    const { machine } = first;
+    const document = (kind: string, fields: object) => ({
+      apiVersion: "v1alpha1",
+      kind,
+      ...fields,
+    });
+    const apiServer = [
+      { cluster: { apiServer: { $patch: "delete" } } },
+      document("KubeAPIServerConfig", { image: "registry.k8s.io/kube-apiserver:v1.34.1" }),
+    ];
+    const access = [
+      document("KubeAuthenticationConfig", { configuration: { jwt: [] } }),
+      document("KubeAuthorizerConfig", { name: "rbac", type: "RBAC" }),
+    ];
+    for (const only of access) {
+      await until(() => isHealthy(first));
+      await first.apply(...apiServer, only);
+      await until(() => !machine.view().isReady && machine.view().servingPods.length === 2);
+      await first.apply(...apiServer, ...access);
+    }
+    await until(() => isHealthy(first));
+  }));
+
+Deno.test("Talos 1.14 renders no static pod without the aggregator's CA", () => {
+  const patches = [{ cluster: { aggregatorCA: { $patch: "delete" } } }];
+  return withControlPlanes({ talosVersion: "v1.14.1", patches }, async ({ first, until }) => {
+    assert.deepEqual(await first.list("k8s", "StaticPods.kubernetes.talos.dev"), {});
+    await first.apply();
+    await until(() => isHealthy(first));
+  });
+});
+
 Deno.test("a kubelet keeps its client certificate while any accepted CA has signed it", () =>
   withControlPlanes({}, async ({ first, cluster, until }) => {
     const [old, next] = [cluster, await createTestCluster()].map(({ bundle }) => bundle.certs.k8s);

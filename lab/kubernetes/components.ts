@@ -13,6 +13,7 @@ import { assumePulled, pullMissing } from "../images/workload_images.ts";
 import { bootstrapObjects } from "../node/manifests.ts";
 import type { ClusterWorld } from "../world.ts";
 import { flagError, type Program } from "./flags.ts";
+import type { PodManifest } from "./runtime.ts";
 
 /** The settings of a component in the active configuration. */
 export function componentOf({ config }: Boot, component: Component) {
@@ -34,11 +35,11 @@ export async function isImageMissing(boot: Boot, image: string): Promise<boolean
 export function startErrorOf(
   boot: Boot,
   program: Program,
-  { image, flags }: { readonly image: string; readonly flags: readonly string[] },
+  { image, flags, fileError }: Pick<PodManifest, "image" | "flags" | "fileError">,
 ): string | undefined {
   return faultOfImage(boot, image) === "crashes"
     ? `exec /usr/local/bin/${program}: exec format error`
-    : flagError(program, versionOf(image), flags);
+    : flagError(program, versionOf(image), flags) ?? fileError;
 }
 
 /** Why runc cannot mount one of the kubelet's `extraMounts`. It needs a file system or a bind option. */

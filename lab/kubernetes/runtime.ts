@@ -36,6 +36,8 @@ export interface PodManifest {
   readonly image: string;
   readonly flags: readonly string[];
   readonly annotations: Readonly<Record<string, string>>;
+  /** The error with which the program rejects its configuration files. */
+  readonly fileError?: string | undefined;
 }
 
 /** The Kubernetes state of a machine. */

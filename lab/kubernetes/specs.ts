@@ -30,6 +30,11 @@ import { setControllerError } from "./controllers.ts";
 import { denialOf } from "./flags.ts";
 import { publishNodeIp } from "./node_faults.ts";
 import { renderPodFiles } from "./pod_files.ts";
+import {
+  apiServerFileError,
+  lacksControlPlaneInputs,
+  lacksKubeletInputs,
+} from "./required_documents.ts";
 import { CONTROL_PLANE_PODS, type PodManifest, type PodName } from "./runtime.ts";
 
 const STATIC_POD = "StaticPods.kubernetes.talos.dev";
@@ -101,7 +106,7 @@ function renderKubeletSpec(boot: Boot): void {
   );
   const denial = denialOf("kubelet", boot.version, spec.flags);
   setControllerError(boot, "k8s.KubeletSpecController", denial);
-  if (!publishNodeIp(boot) || denial !== undefined) return;
+  if (!publishNodeIp(boot) || denial !== undefined || lacksKubeletInputs(boot)) return;
   if (isDeepStrictEqual(spec, boot.kubernetes.kubeletSpec)) return;
   boot.kubernetes.kubeletSpec = spec;
   boot.resources.putEncoded("KubeletSecrets.secrets.talos.dev", "kubelet", {
@@ -141,7 +146,7 @@ function renderStaticPods(boot: Boot): void {
       continue;
     }
     const old = before.get(name);
-    if (denied.includes(name)) {
+    if (denied.includes(name) || lacksControlPlaneInputs(boot)) {
       if (old !== undefined) after.set(name, old);
       continue;
     }
@@ -150,7 +155,8 @@ function renderStaticPods(boot: Boot): void {
       "talos.dev/config-version": version,
       ...name === "kube-apiserver" && { "talos.dev/config-file-version": podFilesVersion },
     };
-    const manifest = { image, flags: [...flags.keys()], annotations };
+    const fileError = name === "kube-apiserver" ? apiServerFileError(boot) : undefined;
+    const manifest = { image, flags: [...flags.keys()], annotations, fileError };
     after.set(name, old !== undefined && isDeepStrictEqual(old, manifest) ? old : manifest);
     const pod = {
       apiVersion: "v1",

@@ -10,6 +10,7 @@ import { secretsHeaderOf } from "../../../talos/config/secret_values.ts";
 import { documentsOf, redactedText } from "../../config/config_text.ts";
 import { addonsOf, flannelPortOf, isControlPlane, kubePrismPortOf } from "./fields.ts";
 import { type Firewall, firewallOf } from "./firewall.ts";
+import { findMissingDocuments } from "./missing_documents.ts";
 import { type Addressing, addressingOf } from "./node_addresses.ts";
 import { type Naming, namingOf } from "./node_name.ts";
 import { type NeededDocument, neededDocumentsOf } from "./removals.ts";
@@ -71,7 +72,7 @@ export function summarizeRedacted(redacted: string): ConfigSummary {
     flannelPort: flannelPortOf(documents),
     kubePrismPort: kubePrismPortOf(documents),
     unknown: unknownDocumentsOf(written),
-    unusable: findUnusableValues(documents),
+    unusable: [...findUnusableValues(documents), ...findMissingDocuments(written, documents)],
     unusableSecrets: [],
   };
   BY_TEXT.set(redacted, summary);

@@ -36,6 +36,8 @@ export interface UnusableValue extends Mismatch {
   /** What happens to the machine. */
   readonly loss: string;
   readonly isCertain: boolean;
+  /** By default, to correct the value. */
+  readonly advice?: string;
 }
 
 function failing(mismatches: readonly Mismatch[], loss: string): UnusableValue[] {
@@ -153,10 +155,10 @@ export function keyOfValue({ path: written, problem }: Mismatch): string {
 
 /** The risk of an unusable value. */
 export function riskOfValue(value: UnusableValue): Risk {
-  const { path, problem, loss, isCertain } = value;
+  const { path, problem, loss, isCertain, advice = "correct the value" } = value;
   return {
     reason: RiskReason.UnusableConfigValue(`${path} ${problem}: ${loss}`),
-    advice: "correct the value",
+    advice,
     isCertain,
     change: keyOfValue(value),
   };
