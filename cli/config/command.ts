@@ -28,11 +28,12 @@ import { usageError } from "../usage.ts";
 export function configCommand(): CommandUnknownOpts {
   const command = new Command("config")
     .description(
-      "generate, patch, validate and compare Talos machine configurations, without a server",
+      "generate, patch, convert, validate and compare Talos machine configurations, without a server",
     );
   command.addCommand(bundleCommand());
   command.addCommand(generateCommand());
   command.addCommand(patchCommand());
+  command.addCommand(convertCommand());
   command.addCommand(validateCommand());
   command.addCommand(redactCommand());
   command.addCommand(diffCommand());
@@ -172,6 +173,22 @@ function patchCommand(): CommandUnknownOpts {
         writeOutput(patchConfig(base, parsed, { refusesUnknownFields: true }));
       }),
     );
+}
+
+function convertCommand(): CommandUnknownOpts {
+  return new Command("convert")
+    .description(
+      "print a configuration with the documents of a newer Talos, and name the settings that stay",
+    )
+    .argument("<file>", 'machine configuration file, or "-" for standard input')
+    .option("--talos-version <version>", "Talos version to convert for (default: the newest known)")
+    .action(withPlainErrors(async (file: string, flags: { readonly talosVersion?: string }) => {
+      const { migrateConfig } = await import("../../talos/config/convert/migration.ts");
+      const text = readText(file);
+      const { config, kept } = inFile(file, () => migrateConfig(text, flags.talosVersion));
+      for (const { field, reason } of kept) console.error(`${file}: kept ${field}: ${reason}`);
+      writeOutput(config);
+    }));
 }
 
 interface ValidateFlags {

@@ -20,6 +20,8 @@ export interface Question {
   /** Asks for a report on `base` with its patches: validation, redaction and difference. */
   readonly mode?: string;
   readonly strict?: boolean;
+  /** Asks for the settings that Talos reads from `config`, by the names of their getters. */
+  readonly effects?: boolean;
 }
 
 /** The helper's reply. Error fields are absent on success. */
@@ -31,6 +33,7 @@ export interface Answer {
   readonly warnings?: readonly string[];
   readonly redacted?: string;
   readonly diff?: string;
+  readonly effects?: Readonly<Record<string, string>>;
 }
 
 /** Builds the helper, or returns a short reason for the failure. */

@@ -45,6 +45,8 @@ type Question struct {
 	// Mode asks for a report on Base with its patches, validated for metal, cloud or container.
 	Mode   string `json:"mode"`
 	Strict bool   `json:"strict"`
+	// Effects asks for the settings that Talos reads from Config.
+	Effects bool `json:"effects"`
 }
 
 // Options have the names of the input files of "batuta config".
@@ -77,6 +79,8 @@ type Answer struct {
 	Warnings        []string `json:"warnings,omitempty"`
 	Redacted        string   `json:"redacted,omitempty"`
 	Diff            string   `json:"diff,omitempty"`
+
+	Effects map[string]string `json:"effects,omitempty"`
 }
 
 // mode is where Talos runs: metal, cloud or container.
@@ -134,6 +138,10 @@ func answer(question Question) Answer {
 		}
 
 		return Answer{Generated: string(text)}
+	}
+
+	if question.Effects {
+		return effects(question.Config)
 	}
 
 	if question.Mode != "" {

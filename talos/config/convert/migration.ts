@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Rewrites a whole configuration with the documents of a Talos version. @module */
+
+import { CodedError } from "../../../lib/base/errors.ts";
+import { listedNames, oneLine } from "../../../lib/base/words.ts";
+import { encodeConfig, loadConfig } from "../config_load.ts";
+import { parseContract } from "../contract.ts";
+import { documentType } from "../schema/schema.ts";
+import { listUnknownFields } from "../schema/unknown_fields.ts";
+import { pickEntries } from "../validate/checks.ts";
+import { CONTROL_PLANE_KINDS } from "../validate/conflicts.ts";
+import { validateConfig } from "../validate/validate.ts";
+import { correct } from "./corrections.ts";
+import { type Draft, draftOf, isBlank, isControlPlane, read, take } from "./draft.ts";
+import { MIGRATION_STEPS, type MigrationStep } from "./migration_steps.ts";
+
+/** A deprecated setting that stays in the v1alpha1 document, where Talos still reads it. */
+export interface KeptSetting {
+  readonly field: string;
+  readonly reason: string;
+}
+
+export interface Migration {
+  readonly config: string;
+  readonly kept: readonly KeptSetting[];
+}
+
+/** The deprecated fields whose documents differ in their meaning or in when they apply, with the first of these. */
+const BY_HAND: Readonly<Record<string, string>> = {
+  "machine.network.interfaces": "LinkConfig",
+  "machine.network.extraHostEntries": "StaticHostConfig",
+  "machine.registries": "RegistryMirrorConfig",
+  "machine.disks": "UserVolumeConfig",
+  "machine.systemDiskEncryption": "VolumeConfig",
+  "machine.env": "EnvironmentConfig",
+  "machine.files": "EtcFileConfig",
+  "machine.udev": "UdevRulesConfig",
+  "machine.baseRuntimeSpecOverrides": "CRIBaseRuntimeSpecConfig",
+  "machine.install": "UnattendedInstallConfig",
+  "machine.pods": "KubeStaticPodConfig",
+  "machine.features.imageCache": "ImageCacheConfig",
+  "cluster.extraManifests": "KubeExternalManifestConfig",
+};
+
+function textOf(draft: Draft): string {
+  return encodeConfig([...draft.values()]);
+}
+
+function errorsOf(config: string, talosVersion: string | undefined): string[] {
+  return validateConfig(config, { mode: "cloud", ...talosVersion && { talosVersion } })
+    .filter(({ severity }) => severity === "error")
+    .map(({ path, message }) => oneLine(path ? `${path}: ${message}` : message).trim());
+}
+
+/** An empty value means nothing, but Talos refuses it beside the document. */
+function dropEmpty(draft: Draft, field: string): void {
+  for (const [name, value] of pickEntries({ section: read(draft, field) }, "section")) {
+    if (Array.isArray(value) && value.length === 0) take(draft, `${field}.${name}`);
+  }
+  const value = read(draft, field);
+  if (value instanceof Map ? value.size === 0 : isBlank(value)) take(draft, field);
+}
+
+/** Returns the new draft, or why the step cannot be made. */
+function attempt(given: Draft, step: MigrationStep, version: string | undefined): Draft | string {
+  const draft = new Map(given);
+  const problem = step.move(draft);
+  if (problem) return problem;
+  const rest = step.fields.flatMap((field) => {
+    dropEmpty(draft, field);
+    return pickEntries({ section: read(draft, field) }, "section").map(([name]) => name);
+  });
+  if (rest.length > 0) return `${step.kind} has no equivalent of its ${rest.join(" and ")}`;
+  if (listUnknownFields(draft.values()).length < listUnknownFields(given.values()).length) {
+    return "it has a field that this version of Batuta does not know";
+  }
+  const errors = errorsOf(textOf(draft), version);
+  return errors.length > 0 ? `Talos would refuse ${step.kind}: ${listedNames(errors, 1)}` : draft;
+}
+
+/**
+ * Moves every setting into its document if Talos then does the same, and names the others.
+ *
+ * @param talosVersion By default the newest that the field tables know.
+ * @throws CodedError `invalidArgument` for a patch, or a configuration that this Talos refuses.
+ */
+export function migrateConfig(config: string, talosVersion?: string): Migration {
+  const minor = talosVersion === undefined ? Infinity : parseContract(talosVersion) % 1000;
+  const isKnown = (kind: string, since = documentType(kind)?.since ?? 0) => since <= minor;
+  let draft = draftOf(loadConfig(config));
+  if (!read(draft, "machine.type") || !read(draft, "machine.ca")) {
+    throw new CodedError(
+      "invalidArgument",
+      "Cannot convert a patch, because its effect depends on the rest: pass a node's whole configuration",
+    );
+  }
+  const errors = errorsOf(config, talosVersion);
+  if (errors.length > 0) {
+    throw new CodedError("invalidArgument", `Talos refuses it as it is: ${errors.join("; ")}`);
+  }
+  correct(draft, new Map(draft), minor);
+  const kept: KeptSetting[] = [];
+  for (const step of MIGRATION_STEPS.filter(({ kind, since }) => isKnown(kind, since))) {
+    for (const field of step.fields) dropEmpty(draft, field);
+    const field = step.fields.filter((each) => read(draft, each) !== undefined).join(", ");
+    if (field === "") continue;
+    const result = CONTROL_PLANE_KINDS.has(step.kind) && !isControlPlane(draft)
+      ? `only a control plane may have ${step.kind}`
+      : attempt(draft, step, talosVersion);
+    if (typeof result === "string") kept.push({ field, reason: result });
+    else draft = result;
+  }
+  for (const [field, kind] of Object.entries(BY_HAND)) {
+    if (!isKnown(kind) || read(draft, field) === undefined) continue;
+    kept.push({ field, reason: `documents such as ${kind} are not converted; write them by hand` });
+  }
+  return { config: textOf(draft), kept };
+}
