@@ -20,7 +20,7 @@ import { applyPatches } from "../patch/patch.ts";
 import { podAdminNamespaces, withoutPodAdmin, withPodAdmin } from "../pod_admin.ts";
 import { enableReferences, insertSecrets } from "../secret_values.ts";
 import { validateConfig } from "../validate/validate.ts";
-import { comparable, differences } from "./compare.ts";
+import { comparable, differences, mainValue } from "./compare.ts";
 import type { SecretNames } from "./credentials.ts";
 import { type Edit, editsBetween } from "./edits.ts";
 import {
@@ -98,6 +98,9 @@ export interface AdoptionPlan<M extends RunningMachine = RunningMachine> extends
 }
 
 type Shared = ClusterIdentity & Pick<AdoptionPlan, "kubernetesVersion" | "given">;
+
+const KERNEL_ARGUMENTS = "machine.install.extraKernelArgs cannot be kept beside the documents of " +
+  "Talos 1.14; move the arguments into the image's schematic, upgrade to it, and remove the field";
 
 /** The server adds the join documents since this contract. Patches express older defaults. */
 const OLDEST_MINOR = 5;
@@ -289,7 +292,10 @@ function bestContract(machines: readonly Loaded[], shared: Shared, newest: numbe
 /** Checks the result of the patches as a text, as the server and the machine will read it. */
 function prove(machine: Loaded, generated: string, contract: Contract): string[] {
   const mode = since(contract, 14) ? "cloud" : "metal";
+  // From contract 1.14 on the server names no disk, without which Talos refuses the section.
+  const install = mode === "cloud" && mainValue(loadConfig(generated), "machine", "install");
   return [
+    ...install ? [KERNEL_ARGUMENTS] : [],
     ...differences(loadConfig(generated), machine.model).map((place) =>
       `${place} has a value that no config patch can produce; rewrite it, for example without ` +
       "repeated list items"

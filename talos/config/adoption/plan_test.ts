@@ -151,6 +151,15 @@ Deno.test("planAdoption() reports a configuration that no patch reproduces", () 
   );
 });
 
+Deno.test("planAdoption() refuses kernel arguments that a contract of 1.14 cannot keep", () => {
+  const patches = [
+    "{apiVersion: v1alpha1, kind: UnattendedInstallConfig, $patch: delete}",
+    "machine: {install: {disk: /dev/sda, extraKernelArgs: [mitigations=off]}}",
+  ];
+  const [blocker] = planOf([configOf("controlplane", patches, 14)], "1.14.0").blockers;
+  assert.match(blocker?.message ?? "", /^machine.install.extraKernelArgs cannot be kept/);
+});
+
 Deno.test("planAdoption() refuses machines that are not one cluster with one version", () => {
   const machines = machinesOf([configOf("controlplane"), configOf("worker")], "1.12.6");
   const planWith = (change: object) => () =>
