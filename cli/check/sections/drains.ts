@@ -37,6 +37,9 @@ interface IndexedCluster extends ClusterPods {
   readonly byWorkload: ReadonlyMap<string, readonly PlacementPod[]>;
 }
 
+/** The workloads of the cluster itself, such as CoreDNS, are named first. */
+const MAX_NAMED = 10;
+
 function workloadsOf(pods: readonly PlacementPod[]): string[] {
   return [...new Set(pods.map(({ workload }) => workload))];
 }
@@ -66,7 +69,7 @@ function whyProtected({ budgets }: ClusterPods, pods: readonly PlacementPod[]): 
     return refusal?.cause === "exhausted" ? refusal.budgets : [];
   }).filter((budget) => !needsEveryPod(budget)).map(nameOf);
   return names.length > 0
-    ? `PodDisruptionBudget ${listedNames([...new Set(names)])} allows no eviction`
+    ? `PodDisruptionBudget ${listedNames([...new Set(names)], MAX_NAMED)} allows no eviction`
     : undefined;
 }
 
@@ -79,7 +82,10 @@ function checkDrain(cluster: IndexedCluster, node: string): CheckLine[] {
   const isReadyElsewhere = (workload: string) =>
     cluster.byWorkload.get(workload)?.some((pod) => pod.isReady && pod.node !== node);
   const down = workloadsOf(
-    serving.filter(({ isReady, workload }) => isReady && !isReadyElsewhere(workload)),
+    serving.filter(({ isReady, workload }) => isReady && !isReadyElsewhere(workload))
+      .sort((a, b) =>
+        Number(b.namespace === "kube-system") - Number(a.namespace === "kube-system")
+      ),
   );
   return [
     ...linesOf("warning", "DrainBlockedByPDB", whyProtected(cluster, leaving)),
@@ -87,7 +93,7 @@ function checkDrain(cluster: IndexedCluster, node: string): CheckLine[] {
     ...down.length === 0 ? [] : linesOf(
       "warning",
       "WorkloadGoesDown",
-      `a drain evicts every ready pod of ${down.join(", ")}`,
+      `a drain evicts every ready pod of ${listedNames(down, MAX_NAMED)}`,
     ),
   ];
 }

@@ -82,7 +82,9 @@ export async function describeBlockingBudgets(list: ListObjects): Promise<string
   const strict = others.filter((budget) => !hasStandby(budget, databases)).map(nameOf);
   return [
     ...strict.length === 0 ? [] : [
-      `PodDisruptionBudget ${listedNames(strict)} can never allow an eviction, and blocks the ` +
+      `PodDisruptionBudget ${
+        listedNames(strict, 10)
+      } can never allow an eviction, and blocks the ` +
       "drain of its pods' nodes; add a replica, or relax the budget.",
     ],
     ...ofLonghorn.length === 0 ? [] : await describeLastReplicas(ofLonghorn, list),
