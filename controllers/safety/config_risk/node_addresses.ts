@@ -214,8 +214,10 @@ export function findNodeIpRisks(wanted: Addressing, applied: Addressing, reporte
   return [{
     reason: RiskReason.NodeIdentityChanged(
       `the node IP changes from ${before.join(", ")} to ` +
-        `${after.join(", ") || "an address that is not known yet"}: the machine is drained and ` +
-        "rebooted, and storage or peers that know the old address lose it",
+        `${
+          after.join(", ") || "an address that is not known yet"
+        }: the machine needs a drain and ` +
+        "a reboot, and storage or peers that know the old address lose it",
     ),
     advice: "keep the address, and select it with nodeIP.validSubnets",
     isCertain: false,

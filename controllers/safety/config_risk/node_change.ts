@@ -29,7 +29,7 @@ export function findNodeRisks(
     ...findNodeIpRisks(wanted.addressing, applied.addressing, node.addresses),
     ...taints.map(formatTaint).map((taint) => ({
       reason: RiskReason.TaintEvictsPods(
-        `the taint ${taint} removes every pod that does not tolerate it: the node is drained first`,
+        `the taint ${taint} removes every pod that does not tolerate it: the node needs a drain first`,
       ),
       advice: "use NoSchedule, which leaves running pods alone",
       isCertain: false,

@@ -50,7 +50,7 @@ export function findRenameRisks(
   const outcome = next === undefined ? "may get another host name" : `is renamed to "${next}"`;
   return [{
     reason: RiskReason.NodeIdentityChanged(
-      `node "${name}" ${outcome}: the machine is drained and reboots as a new Node, and local ` +
+      `node "${name}" ${outcome}: it needs a drain and a reboot as a new Node, and local ` +
         "volumes stay bound to the old one",
     ),
     advice: "keep the host name, or move the data of local volumes first",

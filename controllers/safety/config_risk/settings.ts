@@ -156,6 +156,7 @@ const SETTINGS: readonly Setting[] = [{
 }, {
   name: "the service account issuer",
   loss: "the API rejects the tokens of running pods until they are renewed",
+  advice: "keep the previous issuer, or list it after the new one",
   isOfControlPlane: true,
   read: issuersOf,
   allows: ([before], after) => before === undefined || after.includes(before),
