@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { match } from "node:assert/strict";
 import { CodedError, formatError } from "../../lib/base/errors.ts";
+import { encodeConfig, loadConfig } from "../../talos/config/config_load.ts";
 import { readKubernetesAccess } from "./kubeconfig.ts";
 import { concealedConfig, decryptedValuesOf } from "./secrets.ts";
 import { reportDrains } from "./sections/drains.ts";
@@ -35,7 +36,7 @@ Deno.test("a kubeconfig may have a token and a path, but no credential plugin", 
 Deno.test("a diff hides the values that SOPS had encrypted", () => {
   const config = "version: v1alpha1\nmachine: {nodeLabels: {a: public, b: pin}}";
   const secrets = decryptedValuesOf(config.replace("pin", "'ENC[x]'"), config);
-  assert.match(concealedConfig(config, secrets), /a: public\s+b: '\*+'/);
+  assert.match(encodeConfig(concealedConfig(loadConfig(config), secrets)), /a: public\s+b: '\*+'/);
 });
 
 Deno.test("a degraded database is serious, and a forbidden list is not checked", async () => {

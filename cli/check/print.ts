@@ -6,7 +6,7 @@ import { type CheckReport, type CheckStatus, SECTIONS } from "./report.ts";
 import { createTable } from "../ctl/output/table.ts";
 import { listedNames, oneLine } from "../../lib/base/words.ts";
 
-const LABELS: Readonly<Record<CheckStatus, string>> = {
+export const LABELS: Readonly<Record<CheckStatus, string>> = {
   serious: "SERIOUS",
   warning: "warning",
   notChecked: "not checked",
@@ -19,11 +19,16 @@ function row(label: string, text: string): string {
   return `  ${label.padEnd(LABELS.notChecked.length)}  ${oneLine(text)}`;
 }
 
-export function formatCheckReport({ nodes, findings, diffs }: CheckReport): string {
-  const where = (names: readonly string[]): string => {
-    const isAll = names.length > 2 && names.length === nodes.length;
-    return isAll ? `all ${names.length} nodes` : listedNames(names, MAX_NAMED_NODES);
-  };
+/** The nodes of a finding or a diff. A new node has the name of its file. */
+export function namesOfNodes(names: readonly string[], { nodes }: CheckReport): string {
+  const isAll = names.length > 2 && names.length === nodes.length &&
+    new Set(names).isSubsetOf(new Set(nodes.map(({ name }) => name)));
+  return isAll ? `all ${names.length} nodes` : listedNames(names, MAX_NAMED_NODES);
+}
+
+export function formatCheckReport(report: CheckReport): string {
+  const { nodes, findings, diffs } = report;
+  const where = (names: readonly string[]): string => oneLine(namesOfNodes(names, report));
   const sections = [...Map.groupBy(findings, ({ section }) => section)].map(([section, lines]) =>
     [
       SECTIONS[section],

@@ -16,6 +16,7 @@ export const SECTIONS = {
   certificates: "Certificates",
   drains: "Drains",
   adoption: "Adoption by a Batuta server",
+  files: "Rendered files",
   change: "The change",
 } as const;
 

@@ -27,15 +27,12 @@ import {
   unlistedMembersOf,
 } from "./live_cluster.ts";
 import { formatCheckReport } from "./print.ts";
-import {
-  CHECK_EXIT,
-  type CheckLine,
-  type CheckReport,
-  exitCodeOfReport,
-  type Section,
-  STATUSES,
-} from "./report.ts";
-import { createMask } from "./secrets.ts";
+import { assembleReport, type ReportParts } from "./assemble.ts";
+import { formatCheckComment } from "./markdown.ts";
+import { reportOnBase } from "./rendered/base.ts";
+import { CHECK_EXIT, type CheckReport, exitCodeOfReport } from "./report.ts";
+import { defaultTalosconfigPath } from "../ctl/talosconfig/default_path.ts";
+import { usageError } from "../usage.ts";
 import { reportAdoption } from "./sections/adoption.ts";
 import { reportBoot } from "./sections/boot.ts";
 import { reportCertificates } from "./sections/certificates.ts";
@@ -49,6 +46,7 @@ import { codeOf, formatError } from "../../lib/base/errors.ts";
 /** The options of the command. */
 export interface ClusterCheckOptions extends AccessOptions, ProposalOptions {
   readonly kubeconfig?: string;
+  readonly base?: readonly string[];
   /** Replaces the time that a node has for its first answer. */
   readonly answerMs?: number;
 }
@@ -56,14 +54,27 @@ export interface ClusterCheckOptions extends AccessOptions, ProposalOptions {
 /** Prints the report, and sets the exit code. */
 export async function runCheck(options: ClusterCheckOptions & OutputOptions): Promise<void> {
   try {
-    const report = await reportOnCluster(options, Date.now());
-    print(options.output, report, () => formatCheckReport(report));
+    const report = options.base === undefined
+      ? await reportOnCluster(options, Date.now())
+      : await reportOnFiles(options.base, options);
+    const format = options.output === "markdown" ? formatCheckComment : formatCheckReport;
+    print(options.output, report, () => format(report));
     Deno.exitCode = exitCodeOfReport(report);
   } catch (error) {
     if (codeOf(error) === undefined) throw error;
     console.error(`batuta: ${formatError(error)}`);
     Deno.exitCode = CHECK_EXIT.impossible;
   }
+}
+
+/** @throws CodedError if a file is unusable. */
+export async function reportOnFiles(
+  base: readonly string[],
+  options: ProposalOptions,
+): Promise<CheckReport> {
+  const proposal = await readProposal(options);
+  if (proposal === undefined) throw usageError("--base needs the new rendering in --config");
+  return await reportOnBase(base, proposal);
 }
 
 /** Also calls the members of etcd that discovery and Kubernetes do not list. */
@@ -97,14 +108,15 @@ export async function reportOnCluster(
   const kubeconfig = options.kubeconfig === undefined
     ? undefined
     : await readKubernetesAccess(options.kubeconfig);
-  const access = await readAccess({ ...options, allowsAnyRole: true }, nowMs);
+  const talosconfig = options.talosconfig ?? defaultTalosconfigPath("--talosconfig");
+  const access = await readAccess({ ...options, talosconfig, allowsAnyRole: true }, nowMs);
   const isAdmin = talosRolesOf(new X509Certificate(access.credentials.crt)).includes("os:admin");
   using connections = new DisposableStack();
   const reading = { skipsConfig: !isAdmin, answerMs: options.answerMs ?? NODE_ANSWER_MS };
   const cluster = await readCluster({ ...access, reading, kubeconfig }, isAdmin, connections);
 
   const change = proposal && await previewProposal(cluster, proposal);
-  const sections: readonly (readonly [Section, readonly CheckLine[]])[] = [
+  const sections: ReportParts["sections"] = [
     ["nodes", await reportNodes(cluster)],
     ["boot", reportBoot(cluster)],
     ["controlPlane", await reportControlPlaneLoss(cluster)],
@@ -115,28 +127,8 @@ export async function reportOnCluster(
     ],
     ["drains", await reportDrains(cluster, nowMs)],
     ["adoption", await reportAdoption(cluster)],
+    ["files", change?.files ?? []],
     ["change", change?.lines ?? []],
   ];
-  const mask = createMask(
-    [...cluster.nodes.map(({ config }) => config), ...change?.configs ?? []],
-    proposal?.secrets ?? [],
-  );
-  return {
-    nodes: cluster.nodes.map(({ name, address, role, talosVersion: talos }) => ({
-      name,
-      address,
-      role,
-      talos,
-    })),
-    findings: sections.flatMap(([section, lines]) =>
-      lines.toSorted((a, b) => STATUSES.indexOf(a.status) - STATUSES.indexOf(b.status))
-        .map((line) => ({
-          section,
-          ...line,
-          message: mask(line.message),
-          nextStep: mask(line.nextStep),
-        }))
-    ),
-    diffs: change?.diffs.map(({ nodes, diff }) => ({ nodes, diff: mask(diff) })) ?? [],
-  };
+  return assembleReport({ nodes: cluster.nodes, proposal, sections, diffs: change?.diffs ?? [] });
 }

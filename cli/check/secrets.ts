@@ -6,7 +6,7 @@ import { documentsOf } from "../../controllers/config/config_text.ts";
 import { codeOf } from "../../lib/base/errors.ts";
 import { mapStrings, maskValues } from "../../lib/lang/secret_references.ts";
 import { credentialsAt } from "../../talos/config/adoption/credentials.ts";
-import { encodeConfig, loadConfig } from "../../talos/config/config_load.ts";
+import { type ConfigModel } from "../../talos/config/config_load.ts";
 import { type ConfigDocument } from "../../talos/config/documents.ts";
 import { maskDocument } from "../../talos/config/mask.ts";
 import { redactModel } from "../../talos/config/redact.ts";
@@ -17,16 +17,14 @@ import { insertedSecretsOf } from "../../talos/config/secret_values.ts";
 const SHORTEST_MASKED = 6;
 
 /** A configuration for `diffMasked`, which also lacks the given values. */
-export function concealedConfig(config: string, secrets: readonly string[]): string {
-  return encodeConfig(
-    redactModel(loadConfig(config)).map((document) => {
-      const value = mapStrings(
-        document.value,
-        (text) => secrets.includes(text) ? REDACTED_VALUE : text,
-      );
-      return { ...document, value: maskDocument(value, document.kind) as typeof document.value };
-    }),
-  );
+export function concealedConfig(config: ConfigModel, secrets: readonly string[]): ConfigModel {
+  return redactModel(config).map((document) => {
+    const value = mapStrings(
+      document.value,
+      (text) => secrets.includes(text) ? REDACTED_VALUE : text,
+    );
+    return { ...document, value: maskDocument(value, document.kind) as typeof document.value };
+  });
 }
 
 /** The strings of a configuration or a patch that `select` returns for its values. */

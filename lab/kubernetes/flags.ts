@@ -10,7 +10,7 @@ import {
   ETCD_FLAGS,
   KUBELET_FLAGS,
   SCHEDULER_FLAGS,
-} from "./flag_names.ts";
+} from "../../talos/config/flag_names.ts";
 
 const FLAGS = {
   "kube-apiserver": API_SERVER_FLAGS,

@@ -3,6 +3,8 @@
 /** `batuta check` on an emulated self-managed cluster, which records every call. @module */
 
 import assert from "node:assert/strict";
+import { dirname, join } from "node:path";
+import { newBundle, renderConfig } from "../../talos/config/convert/testing.ts";
 import { formatCheckReport } from "../../cli/check/print.ts";
 import { exitCodeOfReport } from "../../cli/check/report.ts";
 import { type ClusterCheckOptions, reportOnCluster } from "../../cli/check/run.ts";
@@ -110,6 +112,50 @@ async function previewsPatches({ file, expect }: Fixture): Promise<void> {
   for (const [patch, code, ...lines] of cases) await expect({ patch: [file(patch)] }, code, lines);
   const patchWorker = [`@${file("machine: {nodeLabels: {a: b}}")}`];
   await expect({ patchWorker }, 0, [/^Diff of [\w-]+$/m]);
+}
+
+async function previewsRenderings({ cluster, file, expect }: Fixture): Promise<void> {
+  const folder = dirname(file(""));
+  const [first, , , worker] = cluster.machines;
+  assert.ok(first && worker);
+  const render = (name: string, config = "", ...patches: string[]): string => {
+    const path = join(folder, `${name}.yaml`);
+    Deno.writeTextFileSync(path, `# Rendered.\n${applyPatches(config, patches)}`);
+    return path;
+  };
+  render("controlplane", first.config);
+  const name = `lab-${worker.view().hostname}`;
+  render(name, worker.config);
+  const same = await expect({ config: [folder] }, 0, [/nodes with a file: 4, changed: 0/]);
+  assert.doesNotMatch(same, /The change|Diff of/);
+
+  const single = render(name, worker.config, "machine: {files: {$patch: delete}}");
+  await expect({ config: [single] }, 0, [
+    /warning +[\w-]+: Talos reboots the node for the change of machine.files/,
+    /info .*no file is for the node/,
+    /^- +path: \/var\/a/m,
+  ]);
+  const byAddress = render(
+    cluster.addresses[3] ?? "",
+    worker.config,
+    "{apiVersion: v1alpha1, kind: EnvironmentConfig, variables: {A: hidden-value}}",
+  );
+  await expect({ config: [byAddress] }, 1, [/SERIOUS .*EnvironmentConfig: .*requires Talos 1.13/]);
+  await expect({ config: [byAddress], talos: "1.13.2" }, 0, [/Upgrade to Talos 1.13.2 before/]);
+  const foreign = render(name, renderConfig(await newBundle(), "worker", [], "v1.12.11"));
+  await expect({ config: [foreign] }, 1, [/SERIOUS .*other keys and certificates than the nodes/]);
+}
+
+/** Also finds the talosconfig and its context as talosctl does. */
+async function commentsAsCommand({ cluster, talosconfig }: Fixture): Promise<void> {
+  const run = (context: string) =>
+    batutaCommand({
+      args: ["check", "--context", context, "-o", "markdown"],
+      env: { TALOSCONFIG: talosconfig },
+    }).output();
+  const { code, stdout } = await run(cluster.name);
+  assert.match(new TextDecoder().decode(stdout), /^### batuta check: nothing serious\n/);
+  assert.deepEqual([code, (await run("other")).code], [0, 3]);
 }
 
 async function previewsUpgrades({ expect }: Fixture): Promise<void> {
@@ -297,6 +343,9 @@ Deno.test("check finds the members of etcd and their faults without discovery", 
     findsUnhealthyNodes,
     hasOnlyRead,
   ));
+
+Deno.test("check previews rendered configurations, and only reads", () =>
+  onCluster([], previewsRenderings, commentsAsCommand, hasOnlyRead));
 
 Deno.test("check fails while API servers are down", () => onCluster([], findsDeadApiServers));
 

@@ -10,12 +10,14 @@ import { installerOf } from "../../../talos/config/adoption/findings.ts";
 import { parseDocuments } from "../../../talos/config/documents.ts";
 import { installerTemplateOf } from "../../ctl/adoption/settings.ts";
 import { type CheckLine, lineOf, NEEDS_ADMIN, notChecked } from "../report.ts";
-import type { PatchedNode } from "./patches.ts";
+import type { LiveNode } from "../live_cluster.ts";
 
 /** The risks are only warnings, because the user may choose another installer. */
-export function reportImageRisks(node: PatchedNode, version: string): CheckLine[] {
-  const { image, wanted: config, talosVersion: talos, platform = "", cmdline = "" } = node;
-  if (config === "") return [notChecked("the risks of the new image", NEEDS_ADMIN)];
+export function reportImageRisks(node: LiveNode, config: string, version: string): CheckLine[] {
+  const { image, talosVersion: talos, platform = "", cmdline = "" } = node;
+  if (config === "") {
+    return [notChecked("the upgrade's pre-checks and the risks of the new image", NEEDS_ADMIN)];
+  }
   const [installer] = installerTemplateOf({ image, config });
   return findImageRisks({
     running: {

@@ -107,8 +107,7 @@ Deno.test("a Talos upgrade warns of what the new image would lose", async () => 
     [{ isSigned: true }, ["SecureBootSignerChanged"]],
     [{ config: install("image: a.test/own:latest") }, ["CustomInstallerReplaced"]],
     [{ config: install("image: a.test/own:v1.13.1") }, []],
-    // Neither the upgrade's pre-checks nor the image can be checked.
-    [{ config: "" }, ["NotChecked", "NotChecked"]],
+    [{ config: "" }, ["NotChecked"]],
   ];
   for (const [node, expected] of cases) {
     const more = { image: stock, systemDisk: "/dev/sda", ...node };

@@ -4,11 +4,13 @@
 
 import { readText } from "../../input_file.ts";
 import { type LiveNode } from "../live_cluster.ts";
+import { readRendering, type Rendering } from "../rendered/files.ts";
 import { credentialsOfText, decryptedValuesOf } from "../secrets.ts";
 import { decryptIfSops } from "../../sops.ts";
 import { usageError } from "../../usage.ts";
 
 export interface ProposalOptions {
+  readonly config?: readonly string[];
   readonly patch?: readonly string[];
   readonly patchControlPlane?: readonly string[];
   readonly patchWorker?: readonly string[];
@@ -26,6 +28,8 @@ export interface ProposedPatch {
 
 /** The versions have no leading `v`. */
 export interface Proposal {
+  /** The patches apply on top of it. */
+  readonly rendering?: Rendering | undefined;
   readonly patches: readonly ProposedPatch[];
   readonly talos: string | undefined;
   readonly kubernetes: string | undefined;
@@ -65,6 +69,8 @@ export async function readProposal(options: ProposalOptions): Promise<Proposal |
     ...patchControlPlane.map((file) => readPatch(file, "controlplane")),
     ...patchWorker.map((file) => readPatch(file, "worker")),
   ]);
-  if (patches.length === 0 && (talos ?? kubernetes) === undefined) return undefined;
-  return { patches, talos, kubernetes, secrets: patches.flatMap(({ secrets }) => secrets) };
+  const rendering = options.config && await readRendering("--config", options.config);
+  if (patches.length === 0 && (rendering ?? talos ?? kubernetes) === undefined) return undefined;
+  const secrets = [...patches.flatMap(({ secrets }) => secrets), ...rendering?.secrets ?? []];
+  return { rendering, patches, talos, kubernetes, secrets };
 }

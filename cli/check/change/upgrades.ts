@@ -16,7 +16,7 @@ import {
 import { create } from "@bufbuild/protobuf";
 import { readPlacementNode } from "../../../adapters/kubernetes/placement_objects.ts";
 import { reportImageRisks } from "./image.ts";
-import { type PatchedNode } from "./patches.ts";
+import { type ChangedNode } from "./changed_node.ts";
 import { type LiveCluster, type LiveNode } from "../live_cluster.ts";
 import {
   attemptCheck,
@@ -28,7 +28,7 @@ import {
 } from "../report.ts";
 import { pinsEtcdImage, whyVersionUnfit } from "../../../controllers/lifecycle/upgrade/fitness.ts";
 import { tryList } from "../../../controllers/safety/presets/detection.ts";
-import { isLowerVersion, versionOfImage } from "../../../lib/lang/version.ts";
+import { isLowerVersion, talosMinor, versionOfImage } from "../../../lib/lang/version.ts";
 import { KubernetesRolloutSpecSchema } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import {
   changesEtcd,
@@ -36,7 +36,11 @@ import {
   whyNoKubernetesStep,
 } from "../../../resources/talos/compatibility.ts";
 import { describeNewerRelease } from "../../../server/seed/version_notices.ts";
+import { installerOf } from "../../../talos/config/adoption/findings.ts";
 import { parseDocuments } from "../../../talos/config/documents.ts";
+
+/** Absent without a cluster. */
+type Lister = LiveCluster["list"] | undefined;
 
 /** The versions of a node's Kubernetes components, the oldest first. */
 function componentVersionsOf(config: string): string[] {
@@ -53,13 +57,29 @@ export function withKubernetesVersion(config: string, version: string): string {
 }
 
 /** The running Kubernetes versions, the oldest first. Without configurations, those of the kubelets. */
-export async function readKubernetesVersions({ nodes, list }: LiveCluster): Promise<string[]> {
+export async function readKubernetesVersions(
+  nodes: readonly ChangedNode[],
+  list: Lister,
+): Promise<string[]> {
   const configured = nodes.flatMap(({ config }) => componentVersionsOf(config));
-  const objects = configured.length > 0 ? [] : await tryList(list, "/api/v1/nodes");
+  const objects = configured.length > 0 || !list ? [] : await tryList(list, "/api/v1/nodes");
   const kubelets = typeof objects === "string"
     ? []
     : objects.map((each) => readPlacementNode(each).kubeletVersion.replace(/^v/, ""));
   return [...new Set([...configured, ...kubelets])].sort(byVersion);
+}
+
+/** The Kubernetes versions to which the new configurations move a component. */
+export function renderedKubernetesVersions(nodes: readonly ChangedNode[]): string[] {
+  const versions = nodes.filter(({ config, wanted }) => wanted !== config).flatMap((node) => {
+    const [before, after] = [parseDocuments(node.config), parseDocuments(node.wanted)];
+    return COMPONENTS.flatMap((component) => {
+      const { image, isDisabled } = settingsOf(after, component);
+      const [old, version] = [settingsOf(before, component).image, image].map(versionOfImage);
+      return isDisabled || old === undefined || version === old ? [] : version ?? [];
+    });
+  });
+  return [...new Set(versions)].sort(byVersion);
 }
 
 function checkDowngrade(
@@ -72,6 +92,17 @@ function checkDowngrade(
     : [];
 }
 
+function checkInstaller(config: string, target: string): CheckLine[] {
+  const isGone = talosMinor(target) >= 14 &&
+    installerOf(parseDocuments(config)).startsWith("ghcr.io/siderolabs/installer");
+  return !isGone ? [] : linesOf(
+    "warning",
+    "InstallerImage",
+    "ghcr.io/siderolabs/installer is not published for Talos 1.14 and later",
+    "Use an installer of the Image Factory.",
+  );
+}
+
 /** The user chooses the installer, so the report can only name what that image must keep. */
 function describeImage({ image: { schematic, extensions } }: LiveNode): string | undefined {
   if (extensions.length === 0) return undefined;
@@ -79,8 +110,18 @@ function describeImage({ image: { schematic, extensions } }: LiveNode): string |
   return `the new installer image must contain ${extensions.join(", ")}${source}`;
 }
 
+/** Runs the pre-checks for the nodes that have a target version. */
 export function reportTalosUpgrade(
-  nodes: readonly PatchedNode[],
+  nodes: readonly ChangedNode[],
+  kubernetes: readonly string[],
+): CheckLine[] {
+  return [...Map.groupBy(nodes, ({ target }) => target)].flatMap(([target, own]) =>
+    target === undefined ? [] : reportTalosVersion(own, target, kubernetes)
+  );
+}
+
+function reportTalosVersion(
+  nodes: readonly ChangedNode[],
   target: string,
   kubernetes: readonly string[],
 ): CheckLine[] {
@@ -93,7 +134,9 @@ export function reportTalosUpgrade(
       : [notChecked("the support for Kubernetes", "its running version is unknown")],
     ...linesOf("warning", "TalosNewerThanServer", describeNewerRelease(target)),
     ...onEachNode(nodes, (node) => {
-      const { talosVersion: talos, wanted: config, image: { bootsUki }, role } = node;
+      const { talosVersion: talos, live, role } = node;
+      const config = node.refusal === undefined ? node.wanted : node.config;
+      const bootsUki = live?.image.bootsUki ?? true;
       if (talos === target) return linesOf("info", "NoChange", `Talos ${target} runs already`);
       const hasOtherEtcd = role === "controlplane" && changesEtcd(talos, target) &&
         !pinsEtcdImage(config);
@@ -113,20 +156,19 @@ export function reportTalosUpgrade(
             "Take an etcd snapshot first.",
           )
           : [],
-        ...reportImageRisks(node, target),
-        ...linesOf("info", "InstallerImage", describeImage(node)),
+        ...checkInstaller(node.wanted, target),
+        ...live ? reportImageRisks(live, node.wanted, target) : [],
+        ...linesOf("info", "InstallerImage", live && describeImage(live)),
       ];
     }),
   ];
 }
 
-/** Kubernetes is upgraded after Talos, so `talos` replaces the running version. */
+/** Kubernetes is upgraded after Talos, so a node's target replaces its running version. */
 export async function reportKubernetesUpgrade(
-  nodes: readonly PatchedNode[],
-  { list }: LiveCluster,
-  { running, target, talos }: Readonly<
-    { running: string[]; target: string; talos: string | undefined }
-  >,
+  nodes: readonly ChangedNode[],
+  list: Lister,
+  { running, target }: Readonly<{ running: string[]; target: string }>,
 ): Promise<readonly CheckLine[]> {
   const refused = (problem: string) => linesOf("serious", "KubernetesPreCheckFailed", problem);
   const [version] = running;
@@ -145,7 +187,7 @@ export async function reportKubernetesUpgrade(
   });
   return [
     ...checkDowngrade("Kubernetes", running.at(-1) ?? version, target),
-    ...onEachNode(nodes, ({ id, role, wanted, talosVersion }) => {
+    ...onEachNode(nodes, ({ id, role, wanted, talosVersion, target: talos }) => {
       const member = {
         id,
         isControlPlane: role === "controlplane",
@@ -156,7 +198,7 @@ export async function reportKubernetesUpgrade(
         refused,
       );
     }),
-    ...await attemptCheck(
+    ...list === undefined ? [] : await attemptCheck(
       "removed APIs",
       async () => (await findObjectProblems(list, "CLUSTER", rollout)).flatMap(refused),
     ),

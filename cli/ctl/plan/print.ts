@@ -7,6 +7,7 @@ import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { writeOutput } from "../../output_write.ts";
 import { type Machines, type Note, type PlanSummary, summarize } from "./summary.ts";
 import { type Format, isData } from "../output/formats.ts";
+import { code, fenceFor } from "../output/markdown.ts";
 import { formatData } from "../output/print.ts";
 
 /** The markup of one format. Text from users and machines only ever passes through it. */
@@ -36,18 +37,6 @@ const TEXT: Markup = {
   entry: (line, diff) =>
     [`  ${visible(line)}`, ...linesOf(diff).map((each) => `    ${each}`)].join("\n"),
 };
-
-/** Returns a run of backticks that is longer than any in the text. */
-function fenceFor(text: string, shortest: number): string {
-  const runs = text.match(/`+/g) ?? [];
-  return "`".repeat(runs.reduce((most, { length }) => Math.max(most, length + 1), shortest));
-}
-
-/** Only code is safe from links, mentions and issue references; backslashes do not stop those. */
-function code(text: string): string {
-  const fence = fenceFor(text, 1);
-  return `${fence} ${visible(text)} ${fence}`;
-}
 
 const MARKDOWN: Markup = {
   heading: (text) => `#### ${text}\n`,

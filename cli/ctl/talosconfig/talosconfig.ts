@@ -3,7 +3,6 @@
 /** `batuta ctl talosconfig`: merges a context into the user's talosconfig file. @module */
 
 import { existsSync } from "node:fs";
-import { isAbsolute, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { parseYaml } from "../../../lib/lang/yaml/parse.ts";
@@ -13,8 +12,7 @@ import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { createClient } from "../../../lib/rpc/client.ts";
 import { readText } from "../../input_file.ts";
 import { writeOutput } from "../../output_write.ts";
-import { homeVariable, HOST, inHome } from "../../platform.ts";
-import { usageError } from "../../usage.ts";
+import { defaultTalosconfigPath } from "./default_path.ts";
 import { getCluster } from "../cluster/list.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { serverOf } from "../endpoint.ts";
@@ -33,7 +31,7 @@ export async function runTalosconfig(
   word: string | undefined,
   options: TalosconfigOptions,
 ): Promise<void> {
-  const { breakGlass = false, force = false, file = defaultPath() } = options;
+  const { breakGlass = false, force = false, file = defaultTalosconfigPath("--file") } = options;
   const read = () => readTalosconfig(file !== "-" && existsSync(file) ? readText(file) : "", file);
   // Read the file first, so that the cluster is not tainted if the file cannot be updated.
   read();
@@ -54,19 +52,6 @@ export async function runTalosconfig(
       "this certificate bypasses the server and is valid for one year; only a CA rotation revokes it",
     );
   }
-}
-
-/** The path that `talosctl` reads by default. */
-function defaultPath(): string {
-  const named = Deno.env.get("TALOSCONFIG");
-  if (named) return named;
-  const own = Deno.env.get("TALOS_HOME") ?? "";
-  if (isAbsolute(own)) return join(own, "config");
-  const path = inHome(HOST, ".talos", "config");
-  if (path !== undefined) return path;
-  throw usageError(
-    `neither TALOSCONFIG nor ${homeVariable(HOST)} is set; specify a file with --file`,
-  );
 }
 
 /** Parses a talosconfig as plain values, so that unknown keys are preserved. */

@@ -8,7 +8,8 @@ import type { Timing } from "./table.ts";
 
 const MAX_NAMES = 3;
 
-const WHEN: Readonly<Record<Timing, string>> = {
+/** Each timing in a sentence. */
+export const WHEN: Readonly<Record<Timing, string>> = {
   immediately: "at once",
   nextUse: "only for new pods",
   serviceRestart: "when Talos restarts the service",

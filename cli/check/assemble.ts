@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Joins the sections of a report, and masks the secrets in them. @module */
+
+import type { Proposal } from "./change/proposal.ts";
+import type { LiveNode } from "./live_cluster.ts";
+import {
+  type CheckLine,
+  type CheckReport,
+  type NodeDiff,
+  type Section,
+  STATUSES,
+} from "./report.ts";
+import { createMask } from "./secrets.ts";
+
+export interface ReportParts {
+  readonly nodes: readonly Pick<
+    LiveNode,
+    "name" | "address" | "role" | "talosVersion" | "config"
+  >[];
+  readonly proposal: Proposal | undefined;
+  readonly sections: readonly (readonly [Section, readonly CheckLine[]])[];
+  readonly diffs: readonly NodeDiff[];
+}
+
+export function assembleReport({ nodes, proposal, sections, diffs }: ReportParts): CheckReport {
+  const rendered = proposal?.rendering?.files.map(({ text }) => text) ?? [];
+  const mask = createMask(
+    [...new Set([...nodes.map(({ config }) => config), ...rendered])],
+    proposal?.secrets ?? [],
+  );
+  return {
+    nodes: nodes.map(({ name, address, role, talosVersion: talos }) => (
+      { name, address, role, talos }
+    )),
+    findings: sections.flatMap(([section, lines]) =>
+      lines.toSorted((a, b) => STATUSES.indexOf(a.status) - STATUSES.indexOf(b.status))
+        .map((line) => ({
+          section,
+          ...line,
+          message: mask(line.message),
+          nextStep: mask(line.nextStep),
+        }))
+    ),
+    diffs: diffs.map(({ nodes, diff }) => ({ nodes, diff: mask(diff) })),
+  };
+}

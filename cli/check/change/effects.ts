@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Says whether a changed configuration reboots its node, and what takes effect only later. @module */
+
+import { nodeChangeOf } from "../../../controllers/safety/config_risk/node_change.ts";
+import type { Risk } from "../../../controllers/safety/risk_decision.ts";
+import { encodeConfig, loadConfig } from "../../../talos/config/config_load.ts";
+import { parseDocuments } from "../../../talos/config/documents.ts";
+import { rebootingChanges } from "../../../talos/config/effects/config_change.ts";
+import {
+  changedSettings,
+  needsExplicitReboot,
+  needsRebootByServer,
+  type SettingChange,
+} from "../../../talos/config/effects/settings.ts";
+import { nameSettings, WHEN } from "../../../talos/config/effects/warnings.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import { type CheckLine, linesOf, NEEDS_NEWER_BATUTA, notChecked } from "../report.ts";
+import type { ChangedNode } from "./changed_node.ts";
+import { checkIdentity } from "./identity.ts";
+
+function subjectOf(changes: readonly SettingChange[]): string {
+  return changes.length === 0
+    ? "the same settings in another form or order"
+    : `the change of ${nameSettings(changes)}`;
+}
+
+/** The fields of the cluster's identity, in both forms. */
+const IDENTITY = new RegExp(
+  "^cluster\\.(?:id|secret|clusterName|controlPlane|ca|acceptedCAs|aggregatorCA|serviceAccount|\\w+EncryptionSecret)$|" +
+    "^(?:DiscoveryIdentity|KubeCluster|Kube\\w+CA|KubeEtcdEncryption)Config\\.|^KubeServiceAccountConfig\\.issuer$",
+);
+
+function isMovedIdentity({ id, before, after }: SettingChange): boolean {
+  return IDENTITY.test(id) && (before === "" || after === "");
+}
+
+/** Nothing shows a mistake in these when the configuration is applied. */
+function describeDelays(changes: readonly SettingChange[], reboots: boolean): CheckLine[] {
+  const late = changes.filter(({ effect: { timing, isUntested } }) =>
+    isUntested || timing === "nextInstallation" || timing === "nextBoot" && !reboots
+  );
+  return [...Map.groupBy(late, ({ effect }) => effect.timing)].flatMap(([timing, own]) =>
+    linesOf(
+      own.some(({ effect }) => effect.isUntested || !effect.isInert) ? "warning" : "info",
+      "DelayedEffect",
+      `${subjectOf(own)} takes effect ${WHEN[timing]}`,
+    )
+  );
+}
+
+function whyReboot(
+  { config, wanted }: ChangedNode,
+  version: string,
+  changes: readonly SettingChange[],
+  risks: readonly Risk[],
+): string | undefined {
+  const fields = needsExplicitReboot(version) ? [] : rebootingChanges(
+    { documents: parseDocuments(encodeConfig(loadConfig(config))) },
+    { documents: parseDocuments(wanted) },
+  );
+  if (fields.length > 0) return `Talos reboots the node for the change of ${listedNames(fields)}`;
+  const own = changes.filter((change) => needsRebootByServer([change], version));
+  if (own.length === 0 && nodeChangeOf(risks) !== "identity") return undefined;
+  const subject = own.length > 0 ? subjectOf(own) : "the new name or address";
+  return `${subject} needs a reboot, which Talos does not start by itself`;
+}
+
+export function describeEffects(node: ChangedNode, risks: readonly Risk[]): CheckLine[] {
+  const { config, wanted, talosVersion, target = talosVersion, refusal } = node;
+  const identity = checkIdentity(config, wanted);
+  const changes = changedSettings(config, wanted)
+    .filter((change) => identity.length + risks.length > 0 || !isMovedIdentity(change));
+  const reboot = whyReboot(node, refusal === undefined ? talosVersion : target, changes, risks);
+  const unknown = changes.filter(({ effect }) => effect.isRebootUnknown);
+  return [
+    ...identity,
+    ...linesOf(
+      "warning",
+      "UpgradeFirst",
+      refusal && `Talos ${talosVersion} refuses the configuration (${refusal})`,
+      `Upgrade to Talos ${target} before you apply it.`,
+    ),
+    ...reboot !== undefined ? linesOf("warning", "RebootRequired", reboot) : unknown.length > 0
+      ? [
+        notChecked(
+          `whether Talos accepts ${subjectOf(unknown)} without a reboot`,
+          NEEDS_NEWER_BATUTA,
+        ),
+      ]
+      : linesOf("info", "NoReboot", `Talos accepts ${subjectOf(changes)} without a reboot`),
+    ...describeDelays(changes, reboot !== undefined),
+  ];
+}

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** `batuta check --base`: compares two renderings, and calls no cluster. @module */
+
+import { CodedError } from "../../../lib/base/errors.ts";
+import { isLowerVersion } from "../../../lib/lang/version.ts";
+import { SCHEMA_VERSION } from "../../../talos/config/schema/schema.ts";
+import { installerVersionOf } from "../change/changed_node.ts";
+import { previewChange } from "../change/preview.ts";
+import type { Proposal } from "../change/proposal.ts";
+import { assembleReport } from "../assemble.ts";
+import { type CheckLine, type CheckReport, notChecked, onEachNode } from "../report.ts";
+import { readRendering } from "./files.ts";
+import type { MatchedNode } from "./match.ts";
+import { nodeOfFile } from "./node_of_file.ts";
+
+const WITHOUT_CLUSTER = notChecked(
+  "health, what the nodes really run, their disks, links and DHCP addresses, the CNI and the workloads",
+  "--base reads no cluster",
+);
+
+function describeVersion({ file, talosVersion }: MatchedNode): CheckLine[] {
+  if (installerVersionOf(file?.documents ?? []) !== undefined) return [];
+  const cause = `the base names no installer, so ${talosVersion} is assumed`;
+  return [{ ...notChecked("the Talos version", cause), nextStep: "Pass --talos." }];
+}
+
+/**
+ * The installer of the base tells which Talos a node runs. Unless the change raises that, `--talos`
+ * replaces it, because users who upgrade with other tools leave it stale.
+ */
+export async function reportOnBase(
+  paths: readonly string[],
+  proposal: Proposal,
+): Promise<CheckReport> {
+  const base = await readRendering("--base", paths);
+  if (base.files.length === 0) throw new CodedError("invalidArgument", `${base.unreadable[0]}`);
+  const [installers, rendered] = [base.files, proposal.rendering?.files ?? base.files]
+    .map((files) => files.flatMap(({ documents }) => installerVersionOf(documents) ?? []));
+  const versions = [...new Set(installers)];
+  const raises = [...new Set(rendered)].some((version) =>
+    versions.length > 0 && versions.every((old) => isLowerVersion(old, version))
+  );
+  const running = raises ? undefined : proposal.talos;
+  const nodes = base.files.map((file) =>
+    nodeOfFile(file, running ?? installerVersionOf(file.documents) ?? SCHEMA_VERSION)
+  );
+  const secrets = [...proposal.secrets, ...base.secrets];
+  const own = { ...proposal, secrets, talos: raises ? proposal.talos : undefined };
+  const { lines, files, diffs } = await previewChange(nodes, own, undefined);
+  return assembleReport({
+    nodes: nodes.map((node) => ({ ...node, address: node.addresses[0]?.split("/")[0] ?? "" })),
+    proposal: own,
+    diffs,
+    sections: [
+      ["files", [
+        ...files,
+        WITHOUT_CLUSTER,
+        ...base.unreadable.map((problem) => notChecked("a file of the base", problem)),
+        ...running === undefined ? onEachNode(nodes, describeVersion) : [],
+      ]],
+      ["change", lines],
+    ],
+  });
+}

@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import assert from "node:assert/strict";
+import { dirname, join } from "node:path";
+import { encodeConfig, loadConfig } from "../../../talos/config/config_load.ts";
+import { migrateConfig } from "../../../talos/config/convert/migration.ts";
+import { newBundle, renderConfig } from "../../../talos/config/convert/testing.ts";
+import { secretsOfConfig } from "../../../talos/config/redact.ts";
+import type { ProposalOptions } from "../change/proposal.ts";
+import { formatCheckReport } from "../print.ts";
+import { exitCodeOfReport } from "../report.ts";
+import { reportOnFiles } from "../run.ts";
+
+type Files = Readonly<Record<string, string>>;
+
+const [bundle, otherBundle] = [await newBundle(), await newBundle()];
+const SYSCTL = "machine: {sysctls: {vm.swappiness: '1'}}";
+
+function named(hostname: string, host: number): string {
+  return `machine: {network: {interfaces: [{interface: eth0, addresses: [192.0.2.${host}/24]}]}}
+---
+{apiVersion: v1alpha1, kind: HostnameConfig, hostname: ${hostname}, auto: "off"}`;
+}
+
+function cluster(patches: readonly string[] = [], keys = bundle, version?: string) {
+  return {
+    "c-cp.yaml": renderConfig(keys, "controlplane", [named("cp", 1), ...patches], version),
+    "c-w1.yaml": renderConfig(keys, "worker", [named("w1", 2), ...patches], version),
+    "c-w2.yaml": renderConfig(keys, "worker", [named("w2", 3), ...patches], version),
+  };
+}
+
+const BASE = cluster();
+
+async function compare(base: Files, config: Files, options: ProposalOptions = {}) {
+  await using cleanup = new AsyncDisposableStack();
+  const root = cleanup.adopt(
+    await Deno.makeTempDir(),
+    (path) => Deno.remove(path, { recursive: true }),
+  );
+  for (const [folder, files] of Object.entries({ base, config })) {
+    for (const [name, text] of Object.entries(files)) {
+      Deno.mkdirSync(dirname(join(root, folder, name)), { recursive: true });
+      Deno.writeTextFileSync(join(root, folder, name), text);
+    }
+  }
+  const report = await reportOnFiles([join(root, "base")], {
+    config: [join(root, "config")],
+    ...options,
+  });
+  const text = formatCheckReport(report);
+  for (const keys of [bundle, otherBundle]) {
+    for (const secret of secretsOfConfig(renderConfig(keys, "controlplane"))) {
+      assert.ok(!text.includes(secret) && !text.includes("PRIVATE KEY"), text);
+    }
+  }
+  const change = report.findings.filter(({ section }) => section === "change");
+  return {
+    text,
+    code: exitCodeOfReport(report),
+    codes: change.map(({ code }) => code),
+    lines: report.diffs.map(({ diff }) =>
+      diff.match(/^[+-].*/gm)?.map((line) => line.replace(/ +/, ""))
+    ),
+  };
+}
+
+Deno.test("an unchanged rendering is silent, whatever its names, order, line ends and secrets", async () => {
+  const [main, ...others] = loadConfig(BASE["c-w1.yaml"]).map((each) => encodeConfig([each]));
+  const renderings: Files[] = [BASE, cluster([], otherBundle), {
+    "a/b.yml": `\uFEFF# Generated.\n${BASE["c-cp.yaml"]}`.replaceAll("\n", "\r\n"),
+    "c.YAML": [...others, main].join("---\n"),
+    "d.yaml": BASE["c-w2.yaml"],
+    "patch.yaml": SYSCTL,
+    "json-patch.yaml": "- {op: remove, path: /debug}",
+    "talosconfig": "context: a",
+  }];
+  for (const files of renderings) {
+    const { text, ...rest } = await compare(BASE, files);
+    assert.deepEqual(rest, { code: 0, codes: [], lines: [] }, text);
+    assert.match(text, /not checked .*--base reads no cluster/);
+    assert.doesNotMatch(text, /^ +warning/m);
+  }
+});
+
+Deno.test("secrets that were generated anew leave only the real change", async () => {
+  for (const version of ["v1.13.2", "v1.14.1"]) {
+    const { text, ...rest } = await compare(
+      cluster([SYSCTL], bundle, version),
+      cluster([], otherBundle, version),
+    );
+    const lines = [["-sysctls:", '-vm.swappiness: "1"']];
+    assert.deepEqual(rest, { code: 0, codes: ["NoReboot"], lines }, text);
+    assert.match(text, /not checked +all 3 nodes: secrets: /);
+  }
+});
+
+Deno.test("a single changed key is no new rendering of the secrets", async () => {
+  const { text, code } = await compare(
+    BASE,
+    cluster(["machine: {token: hidden.0123456789abcdef}"]),
+  );
+  assert.equal(code, 3);
+  assert.match(text, /not checked +all 3 nodes: machine.token: /);
+  assert.doesNotMatch(text, /hidden\./);
+});
+
+Deno.test("a converted rendering has no reboot and no risk, also with other secrets", async () => {
+  const more = ["machine: {kernel: {modules: [{name: nbd}]}}", SYSCTL];
+  const converted = Object.entries(cluster(more, otherBundle))
+    .map(([name, text]) => [name, migrateConfig(text).config]);
+  const files = Object.fromEntries(converted);
+  const { text, code, codes } = await compare(cluster(more), files, { talos: "1.14.1" });
+  assert.deepEqual([code, new Set(codes)], [0, new Set(["NoReboot"])], text);
+  assert.doesNotMatch(text, /the change of .*cluster\.(?:id|secret|ca)/);
+  assert.match((await compare(cluster(more), files)).text, /SERIOUS .*requires Talos 1.14/);
+});
+
+Deno.test("a file keeps its node when its name or address changes, or copies another's", async () => {
+  const withWorker = (...patches: string[]) => (
+    compare(BASE, { ...BASE, "c-w2.yaml": renderConfig(bundle, "worker", patches) })
+  );
+  assert.match((await withWorker(named("w3", 3))).text, /SERIOUS +w2: node "w2" is renamed/);
+  assert.match((await withWorker(named("w2", 9))).text, /SERIOUS +w2: the node IP changes/);
+  assert.match((await withWorker(named("w1", 3))).text, /SERIOUS +w2: .*same host name "w1"/);
+  assert.match((await withWorker(named("w2", 2))).text, /SERIOUS +w2: .*the address 192.0.2.2/);
+});
+
+Deno.test("files and nodes that are left over are named, and a new node is checked", async () => {
+  const { "c-w2.yaml": _removed, ...kept } = BASE;
+  const added = (host: number) => ({
+    "c-w3.yaml": renderConfig(bundle, "worker", [named("w3", host)]),
+  });
+  const { text, code } = await compare(BASE, { ...kept, ...added(4) });
+  assert.equal(code, 0);
+  assert.match(text, /warning +\S+c-w3.yaml: no node is left for the file/);
+  assert.match(text, /warning +w2: no file is for the node/);
+  assert.match((await compare(BASE, { ...BASE, ...added(2) })).text, /SERIOUS .*address 192.0.2.2/);
+  await assert.rejects(compare(BASE, added(4)), /Cannot match \S+c-w3.yaml to any of the nodes/);
+  await assert.rejects(compare(BASE, { "a.yaml": SYSCTL }), /no whole machine configuration/);
+});
+
+Deno.test("a file that a generator has left broken is serious, and quotes no value", async () => {
+  const worker = BASE["c-w1.yaml"];
+  const cases: [text: string, RegExp][] = [
+    ["", /c-w1.yaml: the file is empty/],
+    [`${worker}a: [`, /c-w1.yaml: decode error/],
+    [worker.replace(/crt: \S+/, "crt: op://vault/hidden-item"), /w1: machine.ca.crt: /],
+    [worker.replace("machine:\n", "machine:\n    pasword: hidden-value\n"), /w1: machine.pasword/],
+  ];
+  for (const [broken, line] of cases) {
+    const { text, code } = await compare(BASE, { ...BASE, "c-w1.yaml": broken });
+    assert.equal(code, 1, text);
+    assert.match(text, line);
+    assert.doesNotMatch(text, /hidden-/);
+  }
+});
+
+Deno.test("new versions in a rendering get the pre-checks of their upgrades", async () => {
+  const bumped = (from: string, to: string) =>
+    compare(
+      BASE,
+      Object.fromEntries(
+        Object.entries(BASE).map(([name, text]) => [name, text.replaceAll(from, to)]),
+      ),
+    );
+  assert.match((await bumped("v1.34.1", "v1.36.0")).text, /SERIOUS .*cannot skip a minor/);
+  assert.equal((await bumped("v1.34.1", "v1.35.0")).code, 0);
+  const gone = await bumped(
+    "example.org/installer:v1.13.2",
+    "ghcr.io/siderolabs/installer:v1.14.1",
+  );
+  assert.match(gone.text, /warning .*installer is not published/);
+  const { text, code } = await bumped("v1.13.2", "v1.14.1");
+  assert.equal(code, 0, text);
+  assert.match(text, /from Talos 1.13.2 into 1.14.1/);
+  assert.match(text, /machine.install.image takes effect only at the next installation or upgrade/);
+});
+
+Deno.test("a new flag that its component does not know is a warning", async () => {
+  const flags = "cluster: {apiServer: {extraArgs: {api_audiences: a, api-audience: a}}}";
+  const { text, code } = await compare(BASE, cluster([flags]));
+  assert.deepEqual(text.match(/warning .* --[\w-]+/g), [
+    "warning      cp: kube-apiserver 1.34 has no flag --api-audience",
+  ]);
+  assert.equal(code, 0);
+  assert.deepEqual((await compare(cluster([flags]), cluster([flags, SYSCTL]))).codes, ["NoReboot"]);
+});
+
+Deno.test("a firewall is checked against the static addresses of the other nodes", async () => {
+  const firewall = (subnet: string) =>
+    cluster([
+      `{apiVersion: v1alpha1, kind: NetworkRuleConfig, name: a, portSelector: {ports: [6443], protocol: tcp}, ingress: [{subnet: ${subnet}}]}`,
+    ]);
+  assert.equal((await compare(BASE, firewall("192.0.2.0/24"))).code, 0);
+  assert.match((await compare(BASE, firewall("192.0.2.2/32"))).text, /SERIOUS +cp: .*192.0.2.3/);
+});

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reads the machine configurations that a generator has rendered. @module */
+
+import { readdirSync, statSync } from "node:fs";
+import { basename, join } from "node:path";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { compareNames } from "../../../lib/base/words.ts";
+import { type ConfigDocument, parseDocuments } from "../../../talos/config/documents.ts";
+import { MAIN_KIND } from "../../../talos/config/schema/schema.ts";
+import { pick, pickText } from "../../../talos/config/validate/checks.ts";
+import { readText } from "../../input_file.ts";
+import { decryptIfSops } from "../../sops.ts";
+import type { LiveNode } from "../live_cluster.ts";
+import { decryptedValuesOf } from "../secrets.ts";
+
+/** The whole configuration of a node, or of all nodes of a role. */
+export interface RenderedFile {
+  readonly path: string;
+  /** The path below its folder, without the extension. */
+  readonly stem: string;
+  readonly text: string;
+  readonly documents: readonly ConfigDocument[];
+  readonly role: LiveNode["role"];
+}
+
+export interface Rendering {
+  readonly files: readonly RenderedFile[];
+  /** Why each of the files that are empty or no YAML cannot be read. */
+  readonly unreadable: readonly string[];
+  /** Other YAML files of the folders, such as patches. */
+  readonly skipped: readonly string[];
+  /** A folder was named, so every node should have a file. */
+  readonly hasFolder: boolean;
+  /** The values that SOPS had encrypted. */
+  readonly secrets: readonly string[];
+}
+
+const EXTENSION = /\.(?:ya?ml|json)$/i;
+
+function listFolder(folder: string): string[] {
+  return readdirSync(folder, { withFileTypes: true })
+    .filter(({ name }) => !name.startsWith("."))
+    .flatMap((entry) =>
+      entry.isDirectory()
+        ? listFolder(join(folder, entry.name)).map((name) => join(entry.name, name))
+        : EXTENSION.test(entry.name)
+        ? [entry.name]
+        : []
+    ).sort(compareNames);
+}
+
+/** Returns `undefined` for anything but a folder. Reading it as a file then names the problem. */
+function namesInFolder(path: string): string[] | undefined {
+  try {
+    if (!statSync(path).isDirectory()) return undefined;
+  } catch {
+    return undefined;
+  }
+  try {
+    return listFolder(path);
+  } catch (cause) {
+    throw new CodedError("notFound", `Cannot read folder "${path}"`, { cause });
+  }
+}
+
+function roleOf(documents: readonly ConfigDocument[]): RenderedFile["role"] | undefined {
+  const main = documents.find(({ kind }) => kind === MAIN_KIND)?.value;
+  if (pick(main, "machine.ca") === undefined) return undefined;
+  return /^(?:controlplane|init)$/.test(pickText(main, "machine.type")) ? "controlplane" : "worker";
+}
+
+function documentsOrProblem(text: string): ConfigDocument[] | string {
+  try {
+    const documents = parseDocuments(text);
+    return documents.length > 0 ? documents : "the file is empty";
+  } catch (error) {
+    if (codeOf(error) !== "invalidArgument") throw error;
+    // A list is a JSON patch.
+    return /^\s*(?:#.*\s*|---\s*)*(?:- |\[)/.test(text) ? [] : formatError(error);
+  }
+}
+
+/** @throws CodedError if a path does not exist, or has no whole configuration. */
+export async function readRendering(option: string, paths: readonly string[]): Promise<Rendering> {
+  const files: RenderedFile[] = [];
+  const [unreadable, skipped, secrets]: [string[], string[], string[]] = [[], [], []];
+  let hasFolder = false;
+  for (const given of new Set(paths)) {
+    const names = namesInFolder(given);
+    hasFolder ||= names !== undefined;
+    const count = files.length + unreadable.length;
+    for (const name of names ?? [basename(given)]) {
+      const path = names ? join(given, name) : given;
+      const stored = readText(path);
+      // The folder may hold the encrypted secrets bundle, for which CI has no key.
+      const text = names && !/^\W*machine\W*:/m.test(stored)
+        ? stored
+        : await decryptIfSops(stored, path);
+      const documents = documentsOrProblem(text);
+      const role = typeof documents === "string" ? undefined : roleOf(documents);
+      if (text !== stored) secrets.push(...decryptedValuesOf(stored, text));
+      if (typeof documents === "string") unreadable.push(`${path}: ${documents}`);
+      else if (role === undefined) skipped.push(path);
+      else files.push({ path, stem: name.replace(EXTENSION, ""), text, documents, role });
+    }
+    if (files.length + unreadable.length > count) continue;
+    throw new CodedError(
+      "invalidArgument",
+      `${option}: "${given}" has no whole machine configuration, as one with machine.ca; ` +
+        "pass what your generator renders, or a patch with --patch",
+    );
+  }
+  return { files, unreadable, skipped, hasFolder, secrets };
+}
