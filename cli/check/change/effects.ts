@@ -19,11 +19,18 @@ import { type CheckLine, linesOf, NEEDS_NEWER_BATUTA, notChecked } from "../repo
 import type { ChangedNode } from "./changed_node.ts";
 import { checkIdentity } from "./identity.ts";
 
-function subjectOf(changes: readonly SettingChange[]): string {
+/** A document that comes or goes is named in place of its fields. */
+function subjectOf(all: readonly SettingChange[]): string {
+  const names = all.filter(({ id, isDocumentKept }) => !isDocumentKept && id.endsWith(".name"));
+  const changes = all.filter((change) =>
+    names.includes(change) || !names.some(({ id }) => change.id.startsWith(id.slice(0, -4)))
+  );
   return changes.length === 0
     ? "the same settings in another form or order"
     : `the change of ${nameSettings(changes)}`;
 }
+
+const TRY_FIRST = 'A mistake in it can cut the node off: apply it with "--mode=try" first.';
 
 /** The fields of the cluster's identity, in both forms. */
 const IDENTITY = new RegExp(
@@ -88,7 +95,12 @@ export function describeEffects(node: ChangedNode, risks: readonly Risk[]): Chec
           NEEDS_NEWER_BATUTA,
         ),
       ]
-      : linesOf("info", "NoReboot", `Talos accepts ${subjectOf(changes)} without a reboot`),
+      : linesOf(
+        "info",
+        "NoReboot",
+        `Talos accepts ${subjectOf(changes)} without a reboot`,
+        changes.some(({ effect }) => effect.isTried) ? TRY_FIRST : "",
+      ),
     ...describeDelays(changes, reboot !== undefined),
   ];
 }

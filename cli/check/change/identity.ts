@@ -9,6 +9,7 @@ import {
   parseDocuments,
   trustedKubernetesCas,
 } from "../../../talos/config/documents.ts";
+import { REDACTED_VALUE } from "../../../talos/config/schema/scalars.ts";
 import { MAIN_KIND } from "../../../talos/config/schema/schema.ts";
 import { pemToBase64 } from "../../../talos/config/secrets/pem.ts";
 import { pickEntries, pickList, pickText } from "../../../talos/config/validate/checks.ts";
@@ -46,7 +47,11 @@ function encryptionKeysOf(main: unknown, document: unknown): [name: string, secr
 
 /** @throws CodedError `invalidArgument` if the text or one of its certificates cannot be read. */
 export function identityOf(config: string): Identity {
-  const documents = parseDocuments(config);
+  // A redacted key is unknown.
+  const documents = parseDocuments(config).map((document) => {
+    const value = mapStrings(document.value, (text) => text === REDACTED_VALUE ? "" : text);
+    return { ...document, value: value as typeof document.value };
+  });
   const facts = configFacts(documents);
   const valueOf = (wanted: string) => documents.find(({ kind }) => kind === wanted)?.value;
   const keys = encryptionKeysOf(valueOf(MAIN_KIND), valueOf("KubeEtcdEncryptionConfig"));

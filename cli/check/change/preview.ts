@@ -9,7 +9,13 @@ import { whyConfigUnread } from "../node_config.ts";
 import { pairWithFiles } from "../rendered/pairs.ts";
 import { type CheckLine, linesOf, type NodeDiff, notChecked, onEachNode } from "../report.ts";
 import { concealedConfig, writeOnlyValuesOf } from "../secrets.ts";
-import { type ChangedNode, type KnownNode, sortedLike, unchanged } from "./changed_node.ts";
+import {
+  type ChangedNode,
+  errorsOf,
+  type KnownNode,
+  sortedLike,
+  unchanged,
+} from "./changed_node.ts";
 import { identityOf, writtenValuesOf } from "./identity.ts";
 import { withPatches } from "./patches.ts";
 import type { Proposal } from "./proposal.ts";
@@ -53,6 +59,12 @@ function listDiffs(nodes: readonly ChangedNode[], { kubernetes, secrets }: Propo
   return [...groups.values()];
 }
 
+function whyUnread(node: KnownNode): string | undefined {
+  const cause = whyConfigUnread(node);
+  if (cause === undefined || node.live !== undefined) return cause;
+  return `the base is invalid: ${errorsOf(node.config, node.talosVersion)[0] ?? cause}`;
+}
+
 function changeNodes(
   known: readonly KnownNode[],
   proposal: Proposal,
@@ -61,7 +73,7 @@ function changeNodes(
   const editsConfig = patches.length > 0 || rendering !== undefined || kubernetes !== undefined;
   const change = (node: KnownNode, config?: string, target = talos): ChangedNode => {
     if (!editsConfig) return unchanged(node, target);
-    const unread = whyConfigUnread(node);
+    const unread = whyUnread(node);
     return unread === undefined
       ? withPatches(node, config ?? node.config, patches, target)
       : unchanged(node, target, [notChecked("the configuration's diff and risks", unread)]);

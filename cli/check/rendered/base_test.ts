@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { encodeConfig, loadConfig } from "../../../talos/config/config_load.ts";
 import { migrateConfig } from "../../../talos/config/convert/migration.ts";
 import { newBundle, renderConfig } from "../../../talos/config/convert/testing.ts";
-import { secretsOfConfig } from "../../../talos/config/redact.ts";
+import { redactConfig, secretsOfConfig } from "../../../talos/config/redact.ts";
 import type { ProposalOptions } from "../change/proposal.ts";
 import { formatCheckReport } from "../print.ts";
 import { exitCodeOfReport } from "../report.ts";
@@ -156,6 +156,20 @@ Deno.test("a file that a generator has left broken is serious, and quotes no val
   }
 });
 
+Deno.test("redacted files can be compared, and placeholders are named", async () => {
+  const edited = (files: Files, edit: (text: string) => string): Files =>
+    Object.fromEntries(Object.entries(files).map(([name, text]) => [name, edit(text)]));
+  const redacted = await compare(
+    edited(BASE, redactConfig),
+    edited(cluster([SYSCTL]), redactConfig),
+  );
+  assert.deepEqual([redacted.code, redacted.codes], [0, ["NoReboot"]], redacted.text);
+  const templates = edited(BASE, (text) => text.replace(/crt: \S+/, "crt: op://a/b"));
+  const { code, text } = await compare(templates, templates);
+  assert.equal(code, 3);
+  assert.match(text, /the base is invalid: machine.ca.crt/);
+});
+
 Deno.test("new versions in a rendering get the pre-checks of their upgrades", async () => {
   const bumped = (from: string, to: string) =>
     compare(
@@ -185,6 +199,14 @@ Deno.test("a new flag that its component does not know is a warning", async () =
   ]);
   assert.equal(code, 0);
   assert.deepEqual((await compare(cluster([flags]), cluster([flags, SYSCTL]))).codes, ["NoReboot"]);
+});
+
+Deno.test("a new network document is named as a whole, with the advice to try it", async () => {
+  const vlan = "{apiVersion: v1alpha1, kind: VLANConfig, name: eth1.7, vlanID: 7, parent: eth1}";
+  assert.match(
+    (await compare(BASE, cluster([vlan]))).text,
+    /the change of VLANConfig\/eth1.7 without a reboot\n.*--mode=try/,
+  );
 });
 
 Deno.test("a firewall is checked against the static addresses of the other nodes", async () => {

@@ -3,7 +3,7 @@
 /** Reads the machine configurations that a generator has rendered. @module */
 
 import { readdirSync, statSync } from "node:fs";
-import { basename, join } from "node:path";
+import { basename, join, resolve } from "node:path";
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import { compareNames } from "../../../lib/base/words.ts";
 import { type ConfigDocument, parseDocuments } from "../../../talos/config/documents.ts";
@@ -77,7 +77,10 @@ function documentsOrProblem(text: string): ConfigDocument[] | string {
   } catch (error) {
     if (codeOf(error) !== "invalidArgument") throw error;
     // A list is a JSON patch.
-    return /^\s*(?:#.*\s*|---\s*)*(?:- |\[)/.test(text) ? [] : formatError(error);
+    const first = text.split("\n").map((line) => line.trim()).find((line) =>
+      /^(?!#|---)./.test(line)
+    );
+    return /^(?:- |\[)/.test(first ?? "") ? [] : formatError(error);
   }
 }
 
@@ -86,7 +89,7 @@ export async function readRendering(option: string, paths: readonly string[]): P
   const files: RenderedFile[] = [];
   const [unreadable, skipped, secrets]: [string[], string[], string[]] = [[], [], []];
   let hasFolder = false;
-  for (const given of new Set(paths)) {
+  for (const given of paths) {
     const names = namesInFolder(given);
     hasFolder ||= names !== undefined;
     const count = files.length + unreadable.length;
@@ -94,7 +97,7 @@ export async function readRendering(option: string, paths: readonly string[]): P
       const path = names ? join(given, name) : given;
       const stored = readText(path);
       // The folder may hold the encrypted secrets bundle, for which CI has no key.
-      const text = names && !/^\W*machine\W*:/m.test(stored)
+      const text = names && !/\bmachine"?:/.test(stored)
         ? stored
         : await decryptIfSops(stored, path);
       const documents = documentsOrProblem(text);
@@ -111,5 +114,6 @@ export async function readRendering(option: string, paths: readonly string[]): P
         "pass what your generator renders, or a patch with --patch",
     );
   }
-  return { files, unreadable, skipped, hasFolder, secrets };
+  const distinct = new Map(files.map((file) => [resolve(file.path), file]));
+  return { files: [...distinct.values()], unreadable, skipped, hasFolder, secrets };
 }
