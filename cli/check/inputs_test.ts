@@ -2,11 +2,23 @@
 
 import assert from "node:assert/strict";
 import { match } from "node:assert/strict";
+import type { Tree } from "../../adapters/kubernetes/objects.ts";
 import { CodedError, formatError } from "../../lib/base/errors.ts";
 import { encodeConfig, loadConfig } from "../../talos/config/config_load.ts";
 import { readKubernetesAccess } from "./kubeconfig.ts";
 import { concealedConfig, decryptedValuesOf } from "./secrets.ts";
 import { reportDrains } from "./sections/drains.ts";
+
+const NO_NODES = {
+  isAdmin: false,
+  isSelection: false,
+  hasApi: true,
+  refusing: [],
+  nodes: [],
+  controlPlanes: [],
+  failures: [],
+  etcd: "",
+};
 
 Deno.test("a kubeconfig may have a token and a path, but no credential plugin", async () => {
   using cleanup = new DisposableStack();
@@ -51,19 +63,28 @@ Deno.test("a degraded database is serious, and a forbidden list is not checked",
     }
     return Promise.resolve(path.includes("cnpg.io") ? [database] : []);
   };
-  const lines = await reportDrains({
-    list,
-    isAdmin: false,
-    isSelection: false,
-    hasApi: true,
-    refusing: [],
-    nodes: [],
-    controlPlanes: [],
-    failures: [],
-    etcd: "",
-  }, 0);
+  const lines = await reportDrains({ ...NO_NODES, list }, 0);
   assert.deepEqual(lines.map(({ status }) => status), ["notChecked", "serious"]);
   assert.match(lines[1]?.message ?? "", /cloudnative-pg: .*shop\/db/);
+});
+
+Deno.test("a drain that stops many workloads names a few, and those of the cluster first", async () => {
+  const status = { phase: "Running", conditions: [{ type: "Ready", status: "True" }] };
+  const podOf = (namespace: string, name: string) => {
+    const ownerReferences = [{ kind: "StatefulSet", name, controller: true }];
+    return { metadata: { namespace, name, ownerReferences }, spec: { nodeName: "a" }, status };
+  };
+  const objects: Readonly<Record<string, readonly Tree[]>> = {
+    "/api/v1/nodes": ["a", "b"].map((name) => ({ metadata: { name }, status })),
+    "/api/v1/pods": [
+      ...Array.from({ length: 80 }, (_, at) => podOf("apps", `app-${at}`)),
+      podOf("kube-system", "coredns"),
+    ],
+  };
+  const list = (path: string) => Promise.resolve([...objects[path.replace(/\?.*/, "")] ?? []]);
+  const lines = await reportDrains({ ...NO_NODES, list }, 0);
+  const { message = "" } = lines.find(({ code }) => code === "WorkloadGoesDown") ?? {};
+  assert.match(message, /pod of StatefulSet kube-system\/coredns, .* and 71 more$/);
 });
 
 Deno.test("a kubeconfig that is no valid YAML is refused with the cause", async () => {
