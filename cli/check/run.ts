@@ -73,7 +73,9 @@ export async function reportOnFiles(
   options: ProposalOptions,
 ): Promise<CheckReport> {
   const proposal = await readProposal(options);
-  if (proposal === undefined) throw usageError("--base needs the new rendering in --config");
+  if (proposal?.rendering === undefined) {
+    throw usageError("--base needs the new rendering in --config");
+  }
   return await reportOnBase(base, proposal);
 }
 

@@ -35,7 +35,7 @@ export async function reportOnBase(
 ): Promise<CheckReport> {
   const base = await readRendering("--base", paths);
   if (base.files.length === 0) throw new CodedError("invalidArgument", `${base.unreadable[0]}`);
-  const [installers, rendered] = [base.files, proposal.rendering?.files ?? base.files]
+  const [installers, rendered] = [base.files, proposal.rendering?.files ?? []]
     .map((files) => files.flatMap(({ documents }) => installerVersionOf(documents) ?? []));
   const versions = [...new Set(installers)];
   const raises = [...new Set(rendered)].some((version) =>
