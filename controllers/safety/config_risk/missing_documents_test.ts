@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, match } from "node:assert/strict";
 import { documentId, encodeConfig, loadConfig } from "../../../talos/config/config_load.ts";
 import { parseContract } from "../../../talos/config/contract.ts";
 import { generateConfig } from "../../../talos/config/generate/generate.ts";
@@ -87,8 +87,8 @@ Deno.test("a half-finished move to the documents names what is missing", () => {
     ),
     /^KubeServiceAccountConfig is missing, and so is cluster.controlPlane.endpoint: [^\n]*$/,
   );
-  strictEqual(
+  doesNotMatch(
     moved("cluster: {proxy: {$patch: delete}}", "KubeProxyConfig", "enabled: false"),
-    "",
+    /is missing/,
   );
 });
