@@ -80,7 +80,7 @@ function planTalosUpgradeStatus(
   const last = current?.spec.lastUpgradeVersion ?? pending[0]?.spec.installed?.version ?? version;
   const failed = listFailed(machines, version);
   const error = describeMachines(failed);
-  const { admitted, heldBy, heldByCode = "", heldBySubjects } = rollout?.spec ?? {};
+  const { admitted, heldBy, heldByCode, heldBySubjects } = rollout?.spec ?? {};
   // `heldBy` says why the machines that are next cannot start.
   const starting = new Set(heldBy ? [] : admitted);
   const active = pending.filter((machine) =>
@@ -90,7 +90,7 @@ function planTalosUpgradeStatus(
   const isChecking = heldByCode === UpgradeReason.UpgradeCheckFailed.code;
   const step = describeMachines(isChecking ? [] : active) || heldBy ||
     (isAllAway ? describeMachines(pending) : "selecting the next machine to upgrade");
-  const held = heldByCode === "" ? undefined : storedReason(heldByCode, "", heldBySubjects);
+  const held = heldByCode ? storedReason(heldByCode, "", heldBySubjects) : undefined;
   const cause = mostUrgent(failed) ?? mostUrgent(active) ?? held ??
     mostUrgent(isAllAway ? pending : []) ?? UpgradeReason.TalosUpgradeInProgress("");
   const done = machines.filter(({ spec }) =>
