@@ -212,11 +212,11 @@ export function isMemberOn(member: EtcdMember, { hostname, addresses }: LiveNode
 }
 
 /** The addresses of etcd's members that no other list of nodes has led to. */
-export function unlistedMembersOf(cluster: LiveCluster): string[] {
+export function unlistedMembersOf(cluster: LiveCluster, tried: readonly string[]): string[] {
   return silentMembersOf(cluster).flatMap((member) => {
     const address = URL.parse(member.peerUrls[0] ?? "")?.hostname.replace(/^\[|\]$/g, "");
     const wasTried = cluster.nodes.some((node) => isMemberOn(member, node)) ||
-      cluster.failures.some((line) => [member.hostname, address].includes(line.split(": ")[0]));
+      tried.some((each) => each === member.hostname || each === address);
     return address && !wasTried ? [address] : [];
   });
 }

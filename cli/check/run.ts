@@ -89,7 +89,10 @@ async function readCluster(
   if (found.nodes.length === 0) throw unreachable(found.failures);
   const options = { isAdmin, isSelection: access.nodes.length > 0, kubeconfig: access.kubeconfig };
   const cluster = await readLiveCluster(found, options);
-  const unlisted = unlistedMembersOf(cluster);
+  const unlisted = unlistedMembersOf(cluster, [
+    ...found.tried,
+    ...found.nodes.map(({ name }) => name),
+  ]);
   if (unlisted.length === 0) return cluster;
   const more = connections.use(await findNodes({ ...access, nodes: unlisted }));
   const added = more.nodes.filter(({ nodeId }) =>

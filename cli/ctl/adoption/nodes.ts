@@ -135,9 +135,12 @@ export function unreachable(failures: readonly string[]): CodedError {
   );
 }
 
-/** Reads all nodes. Of several addresses of one node, the last is used. */
-export async function findNodes(access: ClusterAccess): Promise<FoundNodes> {
-  const results = await mapNodes(await listNodes(access), (wanted) => readNode(access, wanted));
+/** Reads all nodes. Of several addresses of one node, the last is used. `tried` has all names and addresses. */
+export async function findNodes(
+  access: ClusterAccess,
+): Promise<FoundNodes & { readonly tried: readonly string[] }> {
+  const all = await listNodes(access);
+  const results = await mapNodes(all, (wanted) => readNode(access, wanted));
   const read = results.filter((result) => typeof result !== "string");
   const distinct = new Map(
     read.map((node) => [`${node.id} ${node.instance} ${node.config}`, node]),
@@ -145,6 +148,7 @@ export async function findNodes(access: ClusterAccess): Promise<FoundNodes> {
   return {
     nodes: [...distinct.values()].sort((a, b) => compareNames(a.name, b.name)),
     failures: results.filter((result) => typeof result === "string"),
+    tried: all.flatMap(({ hostname = [], addresses }) => [hostname, addresses].flat()),
     [Symbol.dispose]: () => read.forEach(({ session }) => session.channel.close()),
   };
 }
