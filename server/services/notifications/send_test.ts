@@ -84,6 +84,29 @@ Deno.test("the reference library of Standard Webhooks verifies a webhook", async
   });
 });
 
+Deno.test("an open problem is sent with the remedies of its reason code", async () => {
+  await using receiver = startReceiver();
+  const alert = alertOf(
+    [{
+      event: "ActionRequired",
+      cluster: "prod",
+      group: "HookFailed",
+      id: "m",
+      name: "m",
+      message: "it fails",
+    }],
+    { labelsOf: () => ({}) },
+    0,
+  );
+  for (const status of ["firing", "resolved"]) {
+    const message = create(NotificationMessageSpecSchema, { alerts: [{ ...alert, status }] });
+    await send({ type: "mattermost" }, receiver.url, "", message);
+  }
+  const [firing, resolved] = receiver.accepted.map(({ body }) => JSON.parse(body).text);
+  match(firing, /Remedy 1: Fix the error of the hook.*\nRemedy 2: .*\n.*batuta ctl explain prod\n/);
+  doesNotMatch(resolved, /Remedy/);
+});
+
 Deno.test("a host name is plain text in Slack, Mattermost and Telegram", async () => {
   await using receiver = startReceiver();
   await send({ type: "slack" }, receiver.url);

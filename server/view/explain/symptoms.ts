@@ -102,6 +102,12 @@ const FOLLOWS_QUORUM_LOSS: ReadonlySet<string> = new Set([
   ),
 ]);
 
+const NEEDS_BACKUP_LOCATION = codesOf(
+  BackupReason.BackupLocationUnavailable,
+  BackupReason.EtcdBackupFailed,
+  BackupReason.ServerBackupFailed,
+);
+
 /** Drift explains these if it has begun shortly before them. */
 const FOLLOWS_DRIFT = codesOf(
   MachineReason.MachineNotReady,
@@ -132,11 +138,23 @@ export function linkSymptoms<C extends Cause>(all: readonly C[]): C[] {
     if (cluster) byCluster.set(cluster, candidatesOf(causes));
   }
   const findServerCause = serverCauseFinder(all);
+  const locations = all.filter(({ reason }) =>
+    reason.code === BackupReason.BackupLocationUnavailable.code
+  );
   return all.map((finding) => {
     const candidates = byCluster.get(finding.cluster);
-    const inCluster = candidates && findRootCause(finding, candidates);
-    return { ...finding, causedBy: findServerCause(inCluster ?? finding) ?? inCluster };
+    const nearest = findLocationFault(finding, locations) ??
+      (candidates && findRootCause(finding, candidates));
+    return { ...finding, causedBy: findServerCause(nearest ?? finding) ?? nearest };
   });
+}
+
+/** All clusters share the server's backup location, and each reports its fault too. */
+function findLocationFault(finding: Cause, locations: readonly Cause[]): Cause | undefined {
+  if (!NEEDS_BACKUP_LOCATION.has(finding.reason.code)) return undefined;
+  const fault = locations.find(({ cluster }) => !cluster) ??
+    locations.find(({ cluster }) => cluster === finding.cluster);
+  return fault === finding ? undefined : fault;
 }
 
 function findRootCause(finding: Cause, candidates: Candidates): Cause | undefined {
