@@ -48,7 +48,10 @@ export const DisruptionReason = defineReasons({
       }, drained),
     description: "A change waits for a machine that stays drained until a user uncordons it. " +
       "`ctl explain` and the web interface report this code.",
-    remedies: [Fitted.endDrains, Fitted.skipWorkers],
+    remedies: [Fitted.endDrains, Fitted.skipWorkers, {
+      description: "To continue meanwhile, raise the cluster setting max-unavailable.",
+      loss: { loss: "protection", loses: "the limit, so another machine goes down beside it" },
+    }],
   },
   MachineDrained: {
     severity: "progress",

@@ -22,7 +22,7 @@ const DESCRIPTIONS = {
   confirmHardware: "Confirm the new UUID, if you have moved the disk.",
   emptyDisk: "Give the machine an empty disk.",
   endDrains: "Let a drained machine run pods again, when its maintenance is over.",
-  skipWorkers: "Continue the rollout without the worker.",
+  skipWorkers: "Continue the rollout without a worker that is down.",
   // Membership
   replaceMachines: "If its disk is new or empty, replace the machine.",
   continueReplacement: "If its replacement waits, end that wait.",

@@ -154,9 +154,9 @@ export function checkSilent({ reader, machines }: Restarted): Remedy[] {
   return [manualRemedy(description, "restoreNetwork", NO_LOSS, silent)];
 }
 
-/** Lets a rollout that has other machines to change continue without a worker. */
+/** Lets a rollout continue without a worker that is down. One that is only drained keeps its slot. */
 export function skipWorkers({ reader, machines, cluster }: Situation): Remedy[] {
-  const workers = machines.filter(({ flags }) =>
+  const workers = machines.filter(isDown).filter(({ flags }) =>
     !(flags & (MachineFlag.CONTROL_PLANE | MachineFlag.LOCKED))
   )
     .filter(({ id }) => !peekResource(reader, ClusterMachineStatus, id)?.spec.isRemoved);

@@ -81,11 +81,15 @@ export async function followAdvice(fixture: Fixture, maxSteps = MAX_STEPS): Prom
   return steps;
 }
 
-async function readExplanation(fixture: Fixture): Promise<Explanation> {
-  const { outcome, output } = await fixture.runQuietly(["explain", CLUSTER, "-o", "json"]);
+/** Runs `explain`, and checks what holds for each of its answers. */
+export async function readExplanation(
+  fixture: Fixture,
+  target: readonly string[] = [CLUSTER],
+): Promise<Explanation> {
+  const { outcome, output } = await fixture.runQuietly(["explain", ...target, "-o", "json"]);
   fixture.site.expect(`explain answers: ${output}`, outcome === "succeeded");
   const explanation: Explanation = JSON.parse(output);
-  fixture.world.note(`$ batuta ctl explain ${CLUSTER}\n${explanation.text}`);
+  fixture.world.note(`$ batuta ctl explain ${target.join(" ")}\n${explanation.text}`);
   const unhelped = explanation.problems.find(({ severity, causedBy, remedies }) =>
     severity === "actionRequired" && causedBy === null && remedies.length === 0
   );
@@ -111,7 +115,11 @@ async function followFirstPossible(
   }
 }
 
-async function runCommand(fixture: Fixture, { command, loss, machines }: Remedy): Promise<void> {
+/** Runs the command of a remedy, and accepts the loss that it names. */
+export async function runCommand(
+  fixture: Fixture,
+  { command, loss, machines }: Remedy,
+): Promise<void> {
   const { site, world, losses } = fixture;
   if (loss === "disk" || loss === "data") { for (const id of machines) losses.erasable.add(id); }
   losses.acceptsDataLoss ||= loss === "data";

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // Drills in which machines fail outside any operation.
 
+import { doesNotMatch, match } from "node:assert/strict";
 import { drill } from "./drill.ts";
 
 drill("a worker is off", (fixture) => fixture.powerOff("worker-2"));
@@ -10,6 +11,12 @@ drill("a worker is dead", (fixture) => fixture.kill("worker-2"), { inManual: "Re
 drill("a worker is dead, and no machine is free", (fixture) => fixture.kill("worker-2"), {
   spares: 0,
 });
+
+drill("a worker is dead, and no machine can be added", (fixture) => {
+  fixture.impossible.add("addMachine");
+  fixture.size.workers--;
+  fixture.kill("worker-2");
+}, { controlPlanes: 1, spares: 0 });
 
 drill("a control plane is dead", (fixture) => fixture.kill("cp-1"));
 
@@ -32,3 +39,13 @@ drill("a worker dies in a paused cluster", async (fixture) => {
 });
 
 drill("a control plane and a worker are dead", (fixture) => fixture.kill("cp-3", "worker-1"));
+
+drill("a canary whose patch was rolled back is out of service, and not lost", async (fixture) => {
+  await fixture.patch("bad", "machine: {kubelet: {extraArgs: {no-such-flag: x}}}", "--set workers");
+  await fixture.wait(6);
+  await fixture.ctl("machine out-of-service worker-1 --reason fan --power-off");
+  await fixture.wait(6);
+  const output = await fixture.ctl("explain one");
+  match(output, /rolled back/);
+  doesNotMatch(output, /MachineDisconnected|MachinePoweredOff|machine replace/);
+}, { controlPlanes: 1, workers: 1 });

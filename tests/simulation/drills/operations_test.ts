@@ -61,6 +61,8 @@ drill("blocked drain: in a removal, while another worker is off", async (fixture
 drill("a forgotten drain uses the disruption budget", async (fixture) => {
   await fixture.ctl("machine drain worker-1");
   await upgradeTalos(fixture);
+  await fixture.wait(2);
+  doesNotMatch(await fixture.ctl("explain one"), /rollout skip/);
 }, { controlPlanes: 1 });
 
 drill("a health check fails before an upgrade", async (fixture) => {

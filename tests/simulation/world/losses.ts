@@ -94,6 +94,7 @@ export function readProtections(world: World): string {
   const { windows, skippedProbes, controlPlaneWatch } = world.get(ClusterMaintenance).spec;
   return JSON.stringify({
     ...Object.fromEntries(Object.values(SETTINGS).map(({ key }) => [key, annotations[key]])),
+    [SETTINGS.upgradeAttempt.key]: undefined,
     jobs: listResources(world.state, KubernetesHealthCheck).map(({ metadata }) => metadata.id),
     windows,
     skippedProbes,
