@@ -95,7 +95,9 @@ function selectState(
   const { changed, pending } = context;
   const changedMs = changed.get(pod.node)?.sinceMs;
   if (changedMs !== undefined && pod.createdMs < changedMs) {
-    const brokeWhileRunning = isInPlace(request) && pod.readyChangedMs >= changedMs;
+    // It may have been Pending until after the change.
+    const hasRun = pod.hasRestarted || (pod.reason === "" && pod.runningSinceMs < changedMs);
+    const brokeWhileRunning = isInPlace(request) && hasRun && pod.readyChangedMs >= changedMs;
     const hasTwin = pods.some((twin) => isControl(twin, pod.revision, context));
     return brokeWhileRunning && hasTwin ? State.CAUSED_BY_CHANGE : undefined;
   }

@@ -20,6 +20,10 @@ const FIXED_SEEDS = [
   10181,
   // Moved pods fill the only other node, so the rollout must stop.
   21746,
+  // A leader has yet to reach its minReadySeconds when its standby has used up its time.
+  64,
+  // A replacement recovers from a long failure, and has yet to reach its minReadySeconds.
+  222,
 ];
 
 const KINDS = [
@@ -69,6 +73,8 @@ function draw(seed: number, operations: readonly TestOperation[]): Scenario {
       hasInitContainer: trait([false, true]),
       creationMs: trait([0, 0, 0, 90_000]),
       terminationMs: trait([6_000, 6_000, 6_000, 6_000, 30_000, 500_000]),
+      gatedMs: trait([0, 0, 0, 90_000]),
+      minReadySeconds: trait([0, 0, 0, 90]),
     };
   });
   const placed = apps.flatMap(({ nodes }) => nodes);
@@ -189,6 +195,8 @@ property("a pod that starts nowhere never blames the change, and its fix ends th
 });
 
 property("a workload that has one replica left keeps it, and its fix ends the wait", [
+  "patch",
+  "reboot",
   "reboot",
   "removal",
 ], async (scenario) => {

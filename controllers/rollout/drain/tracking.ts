@@ -88,9 +88,11 @@ export function isOverdue(workload: Workload, context: RolloutContext): boolean 
     return waitedMs >= CONTAINER_CREATION_MS && nowMs >= deadlineMs + REPLICA_START_MS;
   }
   const pod = findAwaitedPod(workload, context);
+  // Nothing is wrong with a pod that only has yet to reach its minReadySeconds.
+  if (pod?.isReady && works({ ...pod, minReadyMs: 0 }, context)) return false;
   const limitMs = PREPARING.includes(pod?.reason ?? "")
     ? CONTAINER_CREATION_MS
-    : startLimitMs(record) + (pod?.isReady ? pod.minReadyMs : 0);
+    : startLimitMs(record);
   return record.awaitedPod !== "" && waitedMs >= limitMs;
 }
 
@@ -224,6 +226,6 @@ function awaitsStandby(workload: Workload, context: RolloutContext): boolean {
   const { record, pods } = workload;
   const pod = findAwaitedPod(workload, context);
   const runs = pod !== undefined && pod.node !== "" && pod.reason === "" && !pod.hasRestarted;
-  return runs && !record.isReplicated && pods.some((each) => works(each, context)) &&
+  return runs && !record.isReplicated && countReady(pods, context) > 0 &&
     isOverdue(workload, context);
 }

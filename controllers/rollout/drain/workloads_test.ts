@@ -101,6 +101,15 @@ Deno.test("a node waits for a replacement's scheduling gate and minReadySeconds"
   }
 });
 
+Deno.test("a pod that was Pending during the change of its node has not broken in it", async () => {
+  const rollout = start("patch", web("ab", { gatedMs: 90_000, fault: "missingConfigMap" }));
+  // A kubelet sets the time of the Ready condition when it gets the pod.
+  rollout.onStep = () => {
+    for (const pod of rollout.cluster.pods) if (!pod.isReady) pod.readyChangedMs = pod.startedMs;
+  };
+  strictEqual(await outcomeOf(rollout), "open ReplicaNotReady 1");
+});
+
 Deno.test("a generic ephemeral volume on local storage pins nothing", async () => {
   const cluster = new TestCluster(["a", "b"], 8, [web("a", { kind: "localVolume" })], () => 0);
   const pinOf = async (volume: Tree): Promise<number | undefined> => {
