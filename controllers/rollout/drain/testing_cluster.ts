@@ -113,7 +113,9 @@ export class TestCluster {
     const pod = this.pods.find((each) => each.uid === uid && each.endsMs === undefined);
     if (pod === undefined) return true;
     if (pod.isReady && this.#countSpare(pod.app) <= 0) return false;
-    pod.endsMs = this.nowMs + (pod.app.terminationMs ?? TERMINATION_MS);
+    // A pod without a container uses no grace period.
+    const terminationMs = lacksConfigMap(pod) ? undefined : pod.app.terminationMs;
+    pod.endsMs = this.nowMs + (terminationMs ?? TERMINATION_MS);
     this.evicted.push(pod);
     return true;
   }
