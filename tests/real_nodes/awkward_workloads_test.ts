@@ -21,8 +21,6 @@ import { sysctls } from "./patches.ts";
 import { watchReadyReplicas } from "./ready_replicas.ts";
 import { explain, report, requireRequests, runSteps, type Step } from "./steps.ts";
 
-const REBOOT: Command = { args: ["cluster", "reboot", "lab", "--set=workers", "--yes"] };
-
 const KEPT = [...ALWAYS_REPLICATED, "updated", "web", "orphan"];
 
 /** One command ends the change. No drain stops, and no workload loses its last replica. */
@@ -68,7 +66,7 @@ const HEALTHY_REBOOT: Step = {
   name: "awkward-reboot",
   async run(cluster) {
     const before = await readBootIds(cluster);
-    await expectNoError(cluster, REBOOT);
+    await expectNoError(cluster, { args: ["cluster", "reboot", "lab", "--set=workers", "--yes"] });
     for (const [at, id] of (await readBootIds(cluster)).entries()) notStrictEqual(id, before[at]);
   },
 };
@@ -88,14 +86,14 @@ const DEGRADED_REBOOT: Step = {
     });
     const before = await readBootIds(cluster);
     const replicas = undo.use(watchReadyReplicas(cluster));
-    const { hasSucceeded, output, timing } = await runCommand(cluster, {
-      args: REBOOT.args.filter((arg) => arg !== "--set=workers"),
+    const plan = await cluster.ctl(["cluster", "reboot", "lab", "--yes", "--no-wait"]);
+    match(plan, /only one ready replica.*Deployment acceptance\/orphan/);
+    const diagnosis = await eventually("the reboot stops", async () => {
+      const text = await explain(cluster);
+      match(text, /acceptance\/orphan-.*CreateContainerConfigError[^]*ReplicaNotReady/);
+      return text;
     });
-    const requests = report(cluster, `stopped after ${timing}`);
-    ok(!hasSucceeded, output);
-    match(output, /only one ready replica.*Deployment acceptance\/orphan/);
-    const diagnosis = await explain(cluster);
-    match(diagnosis, /acceptance\/orphan-.*CreateContainerConfigError[^]*ReplicaNotReady/);
+    const requests = report(cluster, "stopped");
     doesNotMatch(diagnosis, /awkward\//);
     deepStrictEqual(
       [replicas.fewest.get("orphan"), listOutages(requests), await readBootIds(cluster)],
