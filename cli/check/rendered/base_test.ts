@@ -124,6 +124,12 @@ Deno.test("a file keeps its node when its name or address changes, or copies ano
   assert.match((await withWorker(named("w2", 9))).text, /SERIOUS +w2: the node IP changes/);
   assert.match((await withWorker(named("w1", 3))).text, /SERIOUS +w2: .*same host name "w1"/);
   assert.match((await withWorker(named("w2", 2))).text, /SERIOUS +w2: .*the address 192.0.2.2/);
+  const swapped = await compare(BASE, {
+    ...BASE,
+    "c-w1.yaml": renderConfig(bundle, "worker", [named("w2", 2)]),
+    "c-w2.yaml": renderConfig(bundle, "worker", [named("w1", 3)]),
+  });
+  assert.match(swapped.text, /SERIOUS +w1: node "w1" is renamed to "w2"/);
 });
 
 Deno.test("files and nodes that are left over are named, and a new node is checked", async () => {
