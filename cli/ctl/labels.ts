@@ -6,6 +6,7 @@ import { usageError } from "../usage.ts";
 import type { Format } from "./output/formats.ts";
 import { print } from "./output/print.ts";
 import { labelWords } from "./output/rows.ts";
+import { unquoted } from "../../lib/cosi/state/label_selector.ts";
 
 /** Prints one label on each line. */
 export function printLabels(format: Format, labels: Readonly<Record<string, string>>): void {
@@ -21,7 +22,7 @@ export function readLabelEdits(words: readonly string[]): Edits {
   for (const item of words.flatMap((word) => word.split(",")).filter((item) => item.trim())) {
     const [name = "", given] = item.split(/=(.*)/s).map((part) => part.trim());
     const isRemoval = given === undefined && name.endsWith("-");
-    const [key, value] = isRemoval ? [name.slice(0, -1), undefined] : [name, given ?? ""];
+    const [key, value] = isRemoval ? [name.slice(0, -1), undefined] : [name, unquoted(given ?? "")];
     if (key === "") throw usageError(`a label must be key=value, key or key-: got "${item}"`);
     if (edits.has(key) && edits.get(key) !== value) {
       throw usageError(`label "${key}" is given twice with different values`);

@@ -8,7 +8,7 @@
 
 import { formatError } from "../../lib/base/errors.ts";
 import type { LabelQuery } from "../../lib/cosi/state/label_query.ts";
-import { parseSelector } from "../../lib/cosi/state/label_selector.ts";
+import { parseNewSelector } from "../../lib/cosi/state/label_selector.ts";
 import { usageError } from "../usage.ts";
 import { parseDuration } from "../../lib/lang/duration.ts";
 import type { Selection } from "../../lib/cosi/state/state.ts";
@@ -16,7 +16,7 @@ import type { Selection } from "../../lib/cosi/state/state.ts";
 /** Reads a label selector of the command line. */
 export function readSelector(selector: string): LabelQuery {
   try {
-    return parseSelector(selector);
+    return parseNewSelector(selector);
   } catch (error) {
     throw usageError(formatError(error));
   }

@@ -2,10 +2,9 @@
 
 /** Finds syntax of the machine filter in the selector of a machine class. @module */
 
-import { parseSelector } from "../../lib/cosi/state/label_selector.ts";
+import { findQuotes, parseSelector } from "../../lib/cosi/state/label_selector.ts";
 import { LABEL_ARCH, LABEL_CORES, LABEL_MEM, LABEL_STORAGE } from "../labels.ts";
 
-const QUOTES = /^["'\p{Pi}\u201e]|["'\p{Pf}\u201c]$/gu;
 const FILTER_FIELD = /^(?:name|id|cluster|set|role|state|stage|reason|talos|provider|serial):/i;
 const HARDWARE_LABELS = [LABEL_ARCH, LABEL_CORES, LABEL_MEM, LABEL_STORAGE];
 
@@ -17,11 +16,10 @@ export function findFilterSyntax(
   selector: string,
   isInUse: (label: string) => boolean,
 ): string | undefined {
-  for (const { key, values } of parseSelector(selector).terms) {
-    const quoted = [key, ...values].find((text) => text.search(QUOTES) === 0);
-    if (quoted !== undefined) {
-      return `a selector has no quotes: write ${quoted.replace(QUOTES, "")} instead of ${quoted}`;
-    }
+  const query = parseSelector(selector);
+  const quotes = findQuotes(query);
+  if (quotes !== undefined) return quotes;
+  for (const { key, values } of query.terms) {
     if (values.some((value) => value.includes("*"))) {
       return `a selector has no wildcards: list the values, as in ${key} in (a, b)`;
     }

@@ -25,9 +25,9 @@ const checkSelectorTexts: Rule<typeof MachineClassSpecSchema> = (change, refuse,
       .some(({ metadata }) => Object.hasOwn(metadata.labels, label));
   for (const [index, selector] of change.spec.matchLabels.entries()) {
     // A stored selector keeps its meaning, and does not block other edits of its class.
-    const isStored = change.stored?.spec.matchLabels.includes(selector);
+    if (change.stored?.spec.matchLabels.includes(selector)) continue;
     const problem = context.problemOf.labelSelector(selector) ??
-      (isStored ? undefined : findFilterSyntax(selector, isInUse));
+      findFilterSyntax(selector, isInUse);
     if (problem !== undefined) refuse(`spec.matchLabels[${index}]`, `cannot be read: ${problem}`);
   }
 };

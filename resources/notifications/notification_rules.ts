@@ -43,9 +43,10 @@ function rulesOf<S extends DescMessage>(
 
 /** The rules of NotificationTarget and NotificationSilence. */
 export const notificationRules = [
-  rulesOf(NotificationTarget, MAX_TARGETS, ({ spec }, { problemOf }) => {
+  rulesOf(NotificationTarget, MAX_TARGETS, ({ spec, stored }, { problemOf }) => {
     const [{ type, selector, ca }, { urlSecret, tokenSecret }] = [settingsOf(spec), spec];
-    const problem = selector && problemOf.labelSelector(selector);
+    const isStored = stored?.spec.selector === spec.selector;
+    const problem = isStored ? undefined : selector && problemOf.labelSelector(selector);
     check(!problem, problem ?? "");
     const caProblem = ca && problemOf.caBundle(ca);
     check(!caProblem, `the CA is refused: ${caProblem}`);

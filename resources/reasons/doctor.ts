@@ -76,6 +76,10 @@ export const DoctorReason = defineReasons({
       loss: { loss: "change", loses: "the rule, the token or the secret" },
     },
   ),
+  SelectorTakenLiterally: finding(
+    "A stored selector has quotes or other syntax of the machine filter. It is taken literally, so it may match everything or nothing.",
+    "Correct the selector, and check in the plan which machines that changes.",
+  ),
   EvenControlPlaneCount: finding(
     "With an even number of members, etcd survives no more failures than with one member fewer.",
     {

@@ -73,9 +73,11 @@ const checkChange: UpgradeRule = ({ spec }, refuse) => {
   if (weight > 999) refuse("spec.change.weight", "must be from 0 to 999", weight);
 };
 
-const checkSelectors: UpgradeRule = ({ spec }, refuse, { problemOf }) => {
+const checkSelectors: UpgradeRule = ({ spec, stored }, refuse, { problemOf }) => {
   const { selector, waves } = settingsOf(spec);
+  const before = stored && settingsOf(stored.spec);
   const check = (field: string, text: string): void => {
+    if (text === before?.selector || before?.waves.includes(text)) return;
     const problem = text && problemOf.labelSelector(text);
     if (problem) refuse(field, `is invalid: ${problem}`);
   };

@@ -5,7 +5,7 @@
 import { CodedError } from "../../lib/base/errors.ts";
 import type { Resource } from "../../lib/cosi/resource.ts";
 import { labelsMatch } from "../../lib/cosi/state/label_query.ts";
-import { parseSelector } from "../../lib/cosi/state/label_selector.ts";
+import { parseNewSelector } from "../../lib/cosi/state/label_selector.ts";
 import {
   domainSizesOf,
   machineDomainOf,
@@ -35,7 +35,7 @@ export interface Inventory {
 }
 
 function listMatching({ machines }: Inventory, selectors: readonly string[]): readonly Status[] {
-  const queries = selectors.map(parseSelector);
+  const queries = selectors.map(parseNewSelector);
   return machines.filter(({ metadata }) =>
     queries.length === 0 || labelsMatch(queries, metadata.labels)
   );

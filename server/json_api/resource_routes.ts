@@ -8,7 +8,7 @@ import { decodeEvents } from "../../lib/cosi/remote/event_wire.ts";
 import { writeListRequest, writeWatchRequest } from "../../lib/cosi/remote/request_wire.ts";
 import { type Ref, refOf, type ResourceType } from "../../lib/cosi/resource.ts";
 import { compareCodePoints } from "../../lib/cosi/state/label_query.ts";
-import { parseSelector } from "../../lib/cosi/state/label_selector.ts";
+import { parseNewSelector } from "../../lib/cosi/state/label_selector.ts";
 import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
 import { notFound } from "../../lib/cosi/state/rules.ts";
 import type { Selection } from "../../lib/cosi/state/state.ts";
@@ -51,7 +51,7 @@ export function refIn(request: ApiRequest): Ref {
 }
 
 function selectionIn({ query: { selector } }: ApiRequest): Selection {
-  return selector ? { labelQueries: [parseSelector(selector)] } : {};
+  return selector ? { labelQueries: [parseNewSelector(selector)] } : {};
 }
 
 function toToken(bytes: Uint8Array): string {

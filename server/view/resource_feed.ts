@@ -9,7 +9,7 @@
 import { CodedError, codeOf } from "../../lib/base/errors.ts";
 import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
-import { parseSelector } from "../../lib/cosi/state/label_selector.ts";
+import { parseNewSelector } from "../../lib/cosi/state/label_selector.ts";
 import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
 import { inSlices, longLoops } from "../../lib/cosi/state/slices.ts";
 import { draftOf } from "../../lib/cosi/typed.ts";
@@ -52,7 +52,7 @@ export function resourceFeed(
   }
   const selection = query.labels.trim() === ""
     ? {}
-    : { labelQueries: [parseSelector(query.labels)] };
+    : { labelQueries: [parseNewSelector(query.labels)] };
   const limit = Math.min(query.limit || MAX_RESOURCES, MAX_RESOURCES);
   policy.check("watch", target, caller);
   const isVisible = policy.filterOf?.(target, caller);

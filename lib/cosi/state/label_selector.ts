@@ -74,3 +74,25 @@ export function parseSelector(selector: string): LabelQuery {
   });
   return { terms };
 }
+
+const QUOTES = /^["'\p{Pi}\u201e]|["'\p{Pf}\u201c]$/gu;
+
+/** Removes the quotes around a text that begins with one. */
+export function unquoted(text: string): string {
+  return text.search(QUOTES) === 0 ? text.replace(QUOTES, "") : text;
+}
+
+/** Says how to spell a quoted key or value, whose quotes would be compared with the label. */
+export function findQuotes({ terms }: LabelQuery): string | undefined {
+  const quoted = terms.flatMap(({ key, values }) => [key, ...values])
+    .find((text) => unquoted(text) !== text);
+  return quoted && `a selector has no quotes: write ${unquoted(quoted)} instead of ${quoted}`;
+}
+
+/** Reads a selector that is not stored yet. With quotes, `a!="b"` would select everything. */
+export function parseNewSelector(selector: string): LabelQuery {
+  const query = parseSelector(selector);
+  const problem = findQuotes(query);
+  if (problem === undefined) return query;
+  throw new CodedError("invalidArgument", `Cannot read selector "${selector}": ${problem}`);
+}

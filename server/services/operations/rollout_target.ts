@@ -7,7 +7,7 @@ import { ctl } from "../../../lib/base/shell.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
 import { labelsMatch } from "../../../lib/cosi/state/label_query.ts";
-import { parseSelector } from "../../../lib/cosi/state/label_selector.ts";
+import { parseNewSelector } from "../../../lib/cosi/state/label_selector.ts";
 import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import type { PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import {
@@ -138,7 +138,7 @@ export function findTargets(context: VerbContext): Target[] {
 }
 
 function findSelected(context: VerbContext): Target[] {
-  const queries = [parseSelector(context.request.selector)];
+  const queries = [parseNewSelector(context.request.selector)];
   const clusters = listClusters(context).filter(({ metadata }) =>
     labelsMatch(queries, metadata.labels)
   );

@@ -39,6 +39,7 @@ import { checkHealthChecks } from "./health_check_findings.ts";
 import { checkOtherSoftware } from "./survey_check.ts";
 import { checkOrphans } from "./orphan_check.ts";
 import { OrphanedAccess } from "../../../resources/auth/orphaned_access.ts";
+import { checkSelectors } from "./selector_check.ts";
 
 /** The checks of the server, each with the type that the caller must be able to read. */
 const SERVER_CHECKS = [
@@ -70,6 +71,7 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
     ...checkExpiries(facts),
     ...checkTalosSupport(facts),
     ...await checkIgnoredKeys(facts),
+    ...checkSelectors(state),
   );
   const judgeVersions = createVersionCheck(listResources(state, OfferedTalosVersion));
   const bootsWithoutServer: Record<string, string> = {};

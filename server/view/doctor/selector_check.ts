@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The doctor's check for stored selectors that would be refused as new ones. @module */
+
+import { ctl } from "../../../lib/base/shell.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import { findQuotes, parseSelector } from "../../../lib/cosi/state/label_selector.ts";
+import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
+import { GitSource } from "../../../resources/git_sources/git_source.ts";
+import { findFilterSyntax } from "../../../resources/machine/class_selector.ts";
+import { MachineClass, MachineStatus } from "../../../resources/machine/machine.ts";
+import { NotificationTarget } from "../../../resources/notifications/notifications.ts";
+import { DoctorReason } from "../../../resources/reasons/doctor.ts";
+import { type Finding, findingOf } from "./finding.ts";
+
+/** Its controller reports a selector that cannot be read. */
+function isReadable(selector: string): boolean {
+  try {
+    return parseSelector(selector).terms.length > 0;
+  } catch {
+    return false;
+  }
+}
+
+/** One finding for each selector of a machine class, a notification target or a git source's wave. */
+export function checkSelectors(state: StateView): Finding[] {
+  const check = <T extends ResourceType>(
+    type: T,
+    selectorsOf: (resource: Resource<T>) => readonly string[],
+    findProblem = (selector: string) => findQuotes(parseSelector(selector)),
+  ): Finding[] =>
+    listResources(state, type).flatMap((resource) =>
+      selectorsOf(resource).flatMap((selector) => {
+        const [kind, { id }] = [type.display.displayType, resource.metadata];
+        const problem = isReadable(selector) && findProblem(selector);
+        if (!problem) return [];
+        const reason = DoctorReason.SelectorTakenLiterally(
+          `${kind} ${id} has ${selector}, but ${problem}`,
+        );
+        return findingOf(reason, { commands: [ctl("edit", kind.toLowerCase(), id)] });
+      })
+    );
+  const isInUse = (label: string): boolean =>
+    state.snapshot(MachineStatus).some(({ metadata }) => Object.hasOwn(metadata.labels, label));
+  return [
+    ...check(
+      MachineClass,
+      ({ spec }) => spec.matchLabels,
+      (text) => findFilterSyntax(text, isInUse),
+    ),
+    ...check(NotificationTarget, ({ spec }) => [spec.selector]),
+    ...check(GitSource, ({ spec }) => spec.upgrades?.waves ?? []),
+  ];
+}
