@@ -31,7 +31,7 @@ import {
   type Rule,
   type RuleContext,
 } from "../rules.ts";
-import { isDetaching, isImporting } from "./adoption.ts";
+import { isDetaching } from "./adoption.ts";
 import { Cluster } from "./cluster.ts";
 import { checkLastControlPlane, checkSetProtection } from "./deletion_protection.ts";
 import { MachineSet, MachineSetNode } from "./machine_set.ts";
@@ -43,7 +43,7 @@ import { checkImageSettings } from "../talos/upgrade_rules.ts";
 import { checkSettings } from "./settings_rule.ts";
 import { checkMove, isMove } from "./node_move_rules.ts";
 import { checkCancellation } from "./node_removal_rules.ts";
-import { MachineRestoreCheck, whyNotAddable } from "../backup/restore_check.ts";
+import { checkJoining } from "./node_joining_rules.ts";
 
 type SetRule = Rule<typeof MachineSetSpecSchema>;
 type NodeRule = Rule<typeof MachineSetNodeSpecSchema>;
@@ -239,22 +239,6 @@ const checkSetOfNode: NodeRule = (change, refuse, context) => {
   );
 };
 
-/** The plan for such a machine would describe the disks that it had at the time of the backup. */
-const checkRestoredMachine: NodeRule = ({ verb, metadata, stored }, refuse, { find }) => {
-  if (isImporting(find(Cluster, metadata.labels[LABEL_CLUSTER] ?? "")?.metadata)) return;
-  const successor = metadata.annotations[ANNOTATION_REPLACE];
-  const joining = [
-    ...verb === "create" ? [metadata.id] : [],
-    ...successor && successor !== stored?.metadata.annotations[ANNOTATION_REPLACE]
-      ? [successor]
-      : [],
-  ];
-  for (const id of joining) {
-    const check = find(MachineRestoreCheck, id);
-    if (check !== undefined) refuse(`machine ${id}`, whyNotAddable(check.spec));
-  }
-};
-
 const checkSuccessor: NodeRule = ({ metadata, stored }, refuse, context) => {
   const successor = metadata.annotations[ANNOTATION_REPLACE];
   if (successor === undefined || successor === stored?.metadata.annotations[ANNOTATION_REPLACE]) {
@@ -312,7 +296,7 @@ export const machineSetNodeRules = defineRules({
     checkSetOfNode,
     onWrite(checkMove),
     onWrite(checkSuccessor),
-    onWrite(checkRestoredMachine),
+    onWrite(checkJoining),
     onWrite(checkCancellation),
     onRemoval(checkLocks),
     onRemoval(({ metadata }, refuse, context) =>

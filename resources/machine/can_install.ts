@@ -4,8 +4,9 @@
 
 import type { Resource } from "../../lib/cosi/resource.ts";
 import { parseVersion, talosMinor } from "../../lib/lang/version.ts";
-import { LABEL_STATIC_MACHINE } from "../labels.ts";
+import { LABEL_INSTALLED, LABEL_STATIC_MACHINE } from "../labels.ts";
 import type { MachineStatus } from "./machine.ts";
+import { whyNoTalosStep } from "../talos/compatibility.ts";
 
 /** The major and minor number of a version, such as `1.13`. */
 export function releaseOf(version: string): string {
@@ -43,4 +44,29 @@ export function whyCannotInstall(
   }
   if (LABEL_STATIC_MACHINE in metadata.labels || canInstall(spec.talosVersion, wanted)) return;
   return `with Talos ${releaseOf(spec.talosVersion)} that cannot install ${releaseOf(wanted)}`;
+}
+
+/** The version that a free machine runs, unless its provider boots the cluster's version. */
+export function talosOfFreeMachine({ metadata, spec }: Resource<typeof MachineStatus>): string {
+  const isOwn = spec.maintenance && !(LABEL_STATIC_MACHINE in metadata.labels);
+  return isOwn ? spec.talosVersion.replace(/^v/, "") : "";
+}
+
+/**
+ * Why a free machine would never get to a version. A user who names a machine may choose one that
+ * {@linkcode whyCannotInstall} passes over, such as one that is downgraded by a minor version.
+ */
+export function whyOutOfReach(
+  status: Resource<typeof MachineStatus>,
+  wanted: string,
+): string | undefined {
+  const running = talosOfFreeMachine(status);
+  const isInstalled = LABEL_INSTALLED in status.metadata.labels;
+  // Older boot media run the installer of the wanted version, and replace no installed Talos.
+  if (!isInstalled && talosMinor(running) < talosMinor(wanted)) return undefined;
+  if (whyNoTalosStep(running, wanted) === undefined) return undefined;
+  const advice = isInstalled
+    ? `wipe its system disk and ${adviseOnMedia(wanted)}`
+    : adviseOnMedia(wanted);
+  return `runs Talos ${running}, which cannot install the cluster's Talos ${wanted}; ${advice}`;
 }

@@ -24,6 +24,7 @@ import { replacementsOf } from "../../../controllers/clusters/allocation/replace
 import { membersOf } from "../../view/preview/resize.ts";
 import { MachineSetAllocation } from "../../../resources/cluster/machine_set_statuses.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { describeVersionChange } from "../../view/preview/version_changes.ts";
 
 /** The effects of a removal on the member's data. It calls Kubernetes, so hold no mutex. */
 export async function describeErasedStorage(
@@ -86,11 +87,13 @@ export async function describeSuccessorDisk(
   const hold = disk
     ? findRiskHold(risks, await ACCEPTANCE.read(member, readerOf(after)))?.message
     : message;
+  const change = describeVersionChange(state, successor, labels[LABEL_CLUSTER] ?? "");
   return [
     ...named ? [] : [`the next machine of its class is ${successor}`],
     ...choice?.disk
       ? [`the installation of ${successor} overwrites ${describeDisk(choice.disk)}`]
       : [],
+    ...change ? [`${successor} is ${change}`] : [],
     ...risks.filter(({ isAccepted }) => isAccepted)
       .map(({ reason, advice }) => `${reason.message}; ${advice}`),
     ...hold ? [`${successor} will wait: ${hold}`] : [],

@@ -67,6 +67,7 @@ import { membersOf, predictResize } from "./resize.ts";
 import { parallelismOf } from "../../../controllers/rollout/scheduling/parallelism.ts";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
 import { findInstallPause } from "../../../controllers/lifecycle/install/install_pause.ts";
+import { describeVersionChange } from "./version_changes.ts";
 
 /** Each address makes its own line in a plan. */
 const MAX_ADDRESSES = 10;
@@ -206,6 +207,7 @@ async function arrivals(
   { metadata }: SetResource,
   ids: readonly string[],
 ): Promise<Words[]> {
+  const cluster = metadata.labels[LABEL_CLUSTER] ?? "";
   const outcomes: { how: string; blocker: string }[] = [];
   for (const id of ids) {
     await pause();
@@ -257,6 +259,12 @@ async function arrivals(
       weight: Weight.REBOOTS,
       text: `Adds ${counted(machines)} to ${metadata.id}: ${how}.`,
     })),
+    ...Map.groupBy(ids, (id) => describeVersionChange(after, id, cluster)).entries()
+      .filter(([change]) => change).map(([change, machines]) => ({
+        machines,
+        weight: Weight.NOTHING,
+        text: `${counted(machines)} of ${metadata.id} will be ${change}.`,
+      })),
     ...Map.groupBy(ids, (_, at) => outcomes[at]?.blocker).entries().filter(([why]) => why).map((
       [why, machines],
     ) => ({ machines, text: `${counted(machines)} of ${metadata.id} will wait: ${why}.` })),
