@@ -56,7 +56,16 @@ export function isRetried(
     (maintenance?.networkTrial ?? "") !== networkTrial;
 }
 
+/** The revision of a patch, which is equal on all machines; empty if the set lacks the patch. */
+export function revisionOfPatch(set: PatchSet | undefined, id: string): string {
+  const source = sourceOfPatch(set, id);
+  return source === undefined ? "" : hashOf(source);
+}
+
 function versionOf(set: PatchSet | undefined, id: string): string {
-  const hash = createHash("sha256").update(sourceOfPatch(set, id) ?? "").digest("hex");
-  return `${id}@${hash.slice(0, 8)}`;
+  return `${id}@${hashOf(sourceOfPatch(set, id) ?? "")}`;
+}
+
+function hashOf(source: string): string {
+  return createHash("sha256").update(source).digest("hex").slice(0, 8);
 }

@@ -25,7 +25,7 @@ export const KubernetesReason = defineReasons({
       `the change of the CNI has failed, and is not rolled back: ${failure}`,
     description: "The pod network worked before a change of the CNI's manifests, and does not now.",
     remedies: [
-      "Correct or revert the manifest group. If you meant a probe to fail, skip the probe.",
+      "Correct the manifest group, or undo its change. If you meant a probe to fail, skip the probe.",
     ],
   },
   HelmHookRunning: {

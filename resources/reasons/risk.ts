@@ -210,6 +210,11 @@ export const RiskReason = defineReasons({
     "A manifest group would delete a Namespace, a CRD, a volume or its claim, or all its objects.",
     "Add the objects again, or move them to another group.",
   ),
+  PatchFailedBefore: risk(
+    "A config patch would get back a content with which a machine has failed.",
+    "Correct the patch.",
+    approve("If the failure had another cause, approve the risk."),
+  ),
   ChangeUntested: risk(
     "No probe pod can test the change, for example because an admission policy refuses the pods, or a network policy denies their traffic.",
     { description: "Undo the change.", loss: { loss: "change", loses: "that change" } },

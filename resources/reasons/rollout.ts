@@ -223,7 +223,7 @@ export const RolloutReason = defineReasons({
     description:
       "Only release 0.5.0 reports this. It began to roll a config patch back on one machine. The fault remained, ended before the rollback, or left the node with its workload.",
     remedies: [
-      "Look for another cause. If the patch is the cause after all, revert it. This " +
+      "Look for another cause. If the patch is the cause after all, undo it. This " +
       "report blocks nothing, and ends by itself.",
     ],
   },

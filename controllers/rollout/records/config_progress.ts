@@ -28,10 +28,11 @@ import {
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { hashConfig } from "../../config/config_hash.ts";
 import { hashAttempt, hashUserInputs } from "../../config/generate/config_inputs.ts";
-import { type NewChange, revisionOfPatch, rolloutChange } from "./desired_changes.ts";
+import { type NewChange, rolloutChange } from "./desired_changes.ts";
 import { GateState, RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { CONFIG_PURPOSE } from "../../safety/guards/slot_state.ts";
+import { revisionOfPatch } from "../../../resources/config/patch_versions.ts";
 
 /** The step of a Kubernetes upgrade or a CA rotation that the generated configuration has. */
 interface Step {

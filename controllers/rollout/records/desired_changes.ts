@@ -13,8 +13,9 @@ import {
 import { hashUserInputs } from "../../config/generate/config_inputs.ts";
 import type { RecordFacts } from "./record_facts.ts";
 import type { PatchSet } from "../../../proto/gen/batuta/incident_pb.ts";
-import { sourceOfPatch, toPatchSet } from "../../../resources/config/config_rollback.ts";
+import { toPatchSet } from "../../../resources/config/config_rollback.ts";
 import { secretId, selectSecrets } from "../../../resources/config/config_secret.ts";
+import { revisionOfPatch } from "../../../resources/config/patch_versions.ts";
 
 /** A change that a machine has no record of yet. */
 export interface NewChange {
@@ -38,12 +39,6 @@ export function rolloutChange(kind: Kind, revision = "", subject = ""): RolloutC
 /** The part of the desired state that a change sets. A later change of that part supersedes it. */
 export function partOf(change: RolloutChange | undefined): string {
   return `${change?.kind === Kind.IMAGE ? Kind.TALOS : change?.kind}/${change?.subject}`;
-}
-
-/** The revision of a patch, which is equal on all machines; empty if the set lacks the patch. */
-export function revisionOfPatch(set: PatchSet | undefined, id: string): string {
-  const source = sourceOfPatch(set, id);
-  return source === undefined ? "" : shortHash(source);
 }
 
 function listPatches(set: PatchSet | undefined): RolloutChange[] {

@@ -11,9 +11,12 @@ import {
   type MachineRolloutStatusSpec,
   RolloutChange_Kind as Kind,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
-import { isDone, isFailing } from "../../../resources/rollout/machine_rollouts.ts";
+import { isDone, isFailing, isRolledBack } from "../../../resources/rollout/machine_rollouts.ts";
 import { isFailedPhase } from "../observer/phases.ts";
 import { partOf } from "./desired_changes.ts";
+import { patchOfChange, type RecordedRollout } from "../../shared/recorded_rollouts.ts";
+import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
+import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 
 const UNPROVEN: readonly Phase[] = [Phase.VERIFYING, Phase.FAILED, Phase.ROLLING_BACK];
 
@@ -58,4 +61,19 @@ export function undoesFailure(
   );
   const isSuspect = isFailing(undone) || receivedSince.length === 0;
   return isSuspect && isFailedPhase(phase);
+}
+
+/** Whether a rollout returns machines to a revision that they had before. */
+export function isUndo(state: StateView, { records }: RecordedRollout): boolean {
+  return records.entries().some(([machine, record]) => {
+    const all = peekResource(state, MachineRolloutStatus, machine)?.spec.rollouts ?? [];
+    const undone = findUndone(record, all);
+    // The deletion of a patch that worked is a change like any other if it breaks a machine.
+    if (undone !== undefined) {
+      return !isDone(undone) ||
+        records.values().every((each) => !isFailing(each) && !isRolledBack(each));
+    }
+    return patchOfChange(record.change) !== "" &&
+      record.previousRevision === record.change?.revision;
+  });
 }

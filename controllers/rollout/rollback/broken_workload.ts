@@ -11,10 +11,10 @@ import {
 } from "../../../proto/gen/batuta/incident_pb.ts";
 import { RolloutChange_Kind as Kind } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { changedPatches, toPatchSet } from "../../../resources/config/config_rollback.ts";
-import { lastPatchChange } from "../../../resources/config/patch_versions.ts";
+import { lastPatchChange, revisionOfPatch } from "../../../resources/config/patch_versions.ts";
 import type { ClusterDrainStatus } from "../../../resources/maintenance/disruption.ts";
 import { keyOfChange } from "../../../resources/rollout/machine_rollouts.ts";
-import { revisionOfPatch, rolloutChange } from "../records/desired_changes.ts";
+import { rolloutChange } from "../records/desired_changes.ts";
 import { listCausedByChange } from "../records/broken_workloads.ts";
 import type { FailedChange, LateFacts } from "./late_rollback.ts";
 

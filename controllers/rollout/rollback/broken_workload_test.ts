@@ -12,8 +12,9 @@ import {
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterDrainStatus } from "../../../resources/maintenance/disruption.ts";
 import { keyOfChange } from "../../../resources/rollout/machine_rollouts.ts";
-import { revisionOfPatch, rolloutChange } from "../records/desired_changes.ts";
+import { rolloutChange } from "../records/desired_changes.ts";
 import { type BrokenWorkloadFacts, findBreakingChange } from "./broken_workload.ts";
+import { revisionOfPatch } from "../../../resources/config/patch_versions.ts";
 
 const patch = (text: string) =>
   fakeResource(ClusterMachineConfigPatch, "w1", { patchIds: ["a"], patches: [text] });

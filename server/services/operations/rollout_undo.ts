@@ -3,7 +3,7 @@
 /** Computes the changes that undo a rollout, or says what can be done instead. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { findUndone } from "../../../controllers/rollout/records/undo.ts";
+import { isUndo } from "../../../controllers/rollout/records/undo.ts";
 import { isAs } from "../../../controllers/shared/revert.ts";
 import { ctl } from "../../../lib/base/shell.ts";
 import { instantMs, refOf, type Resource } from "../../../lib/cosi/resource.ts";
@@ -21,9 +21,8 @@ import { sourceOfManager } from "../../../resources/git_sources/managed.ts";
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
-import { isDone, isFailing, isRolledBack } from "../../../resources/rollout/machine_rollouts.ts";
-import { describeRollout, patchOfChange } from "../../../controllers/shared/recorded_rollouts.ts";
-import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
+import { describeRollout } from "../../../controllers/shared/recorded_rollouts.ts";
+import { Rollout } from "../../../resources/rollout/rollout.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 import { type Expansion, mergeExpansions } from "./expansion.ts";
@@ -117,21 +116,6 @@ function chooseRollouts(context: VerbContext, target: Target): readonly NamedRol
     context,
     `cluster "${id}" has several rollouts; choose one:${listChoices(context, id, candidates)}`,
   );
-}
-
-/** Whether a rollout returns machines to a revision that they had before. */
-function isUndo(state: StateView, { records }: NamedRollout): boolean {
-  return records.entries().some(([machine, record]) => {
-    const all = peekResource(state, MachineRolloutStatus, machine)?.spec.rollouts ?? [];
-    const undone = findUndone(record, all);
-    // The deletion of a patch that worked is a change like any other if it breaks a machine.
-    if (undone !== undefined) {
-      return !isDone(undone) ||
-        records.values().every((each) => !isFailing(each) && !isRolledBack(each));
-    }
-    return patchOfChange(record.change) !== "" &&
-      record.previousRevision === record.change?.revision;
-  });
 }
 
 /** A withdrawal that changes no machine gets its own rollout late, or never. */

@@ -53,6 +53,7 @@ import { predictHeldChanges } from "./held_changes.ts";
 import { predictUntestedTalos } from "./untested_talos.ts";
 import { predictUrgentEffects } from "./urgent.ts";
 import { predictInheritance, predictLeftovers } from "./orphans.ts";
+import { predictFailedPatches } from "./failed_patches.ts";
 
 type Answered = Difference & DryRunResult;
 
@@ -63,6 +64,7 @@ const RISK_PREDICTORS: readonly ((context: PreviewContext) => Promise<PredictedR
   predictEndpointRemovals,
   predictSettingRisks,
   predictInheritance,
+  predictFailedPatches,
 ];
 
 const MAX_LISTED = 100;

@@ -125,8 +125,8 @@ function predictReboots(context: PreviewContext, cluster: string, own: Answered[
     `canary: only a boot can test the change of ${nameSettings(tested.flat())}.`;
   const warning = `Only a boot can test the change of ${nameSettings(untested.flat())}, and ` +
     (isEnabled
-      ? "a reboot would take the Kubernetes API down. Reboot the machine while you can still revert the change."
-      : "canary reboots are off (risks.canaryReboots). Reboot one machine while you can still revert the change.");
+      ? "a reboot would take the Kubernetes API down. Reboot the machine while you can still undo the change."
+      : "canary reboots are off (risks.canaryReboots). Reboot one machine while you can still undo the change.");
   return [
     ...tested.length === 0 ? [] : [{ ref, weight: Weight.REBOOTS, text: reboots }],
     ...untested.length === 0 ? [] : [{ ref, text: warning }],

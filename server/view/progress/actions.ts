@@ -28,6 +28,7 @@ import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { listDrained, subcommandToEndDrain } from "../../../resources/maintenance/drains.ts";
 import type { ProgressFacts } from "./operation.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { isUndoing } from "./configs.ts";
 
 type Draft = MessageInitShape<typeof ActionSchema> & { readonly kind: string };
 
@@ -143,13 +144,16 @@ function ofOperation(facts: ProgressFacts, operation: Operation): Draft[] {
   const target = `${id}/${kind}`;
   const actions: Draft[] = [];
   if (kind === "config") {
-    actions.push(...listReverts(facts, operation).slice(0, MAX_OF_KIND));
+    // To undo an undo brings back the change that the user has just rejected.
+    const mayUndo = phase === "failed" || phase === "rolled-back" ||
+      !isUndoing(facts, operation.rollouts);
+    if (mayUndo) actions.push(...listReverts(facts, operation).slice(0, MAX_OF_KIND));
     if (phase === "rolled-back" || RETRIED.includes(obstacle?.code ?? "")) {
-      actions.push(verbAction("retry-patches", "Retry", { verb: "resume", target }));
+      actions.push(verbAction("retry-patches", "Resume this rollout", { verb: "resume", target }));
     }
   }
   if (kind === "talos" && phase === "failed") {
-    actions.push(verbAction("retry-upgrade", "Retry", { verb: "resume", target }));
+    actions.push(verbAction("retry-upgrade", "Resume this rollout", { verb: "resume", target }));
   }
   if (isAbortable(facts, kind)) {
     actions.push(verbAction("abort-upgrade", "Undo", { verb: "undo", target }));

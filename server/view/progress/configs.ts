@@ -17,10 +17,7 @@ import { machineLockOf } from "../../../controllers/safety/guards/slot_state.ts"
 import { listedNames } from "../../../lib/base/words.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
-import type {
-  Operation,
-  Operation_Change as Change,
-} from "../../../proto/gen/batuta/progress_pb.ts";
+import type { Operation } from "../../../proto/gen/batuta/progress_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
@@ -50,6 +47,7 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 import { describeRollouts, mergeRecords, positionOfRecord, rolloutsOfKind } from "./records.ts";
+import { isUndo } from "../../../controllers/rollout/records/undo.ts";
 
 const [APPLYING, VERIFYING] = [0, 1];
 const STEPS = stepsOf("Applying", "Health check", "Ready");
@@ -164,7 +162,7 @@ function draftOf(
   return {
     ...described,
     kind: "config",
-    title: `Rolling out ${subjectOfChanges(described.changes)}`,
+    title: `Rolling out ${subjectOf(facts, described)}`,
     summary: summarize(machines, "done"),
     steps: STEPS,
     machines,
@@ -228,12 +226,22 @@ function listUngenerated(facts: ProgressFacts): Operation["machines"] {
   });
 }
 
+/** Whether each rollout of an operation takes an earlier change back. */
+export function isUndoing({ state, rollouts }: ProgressFacts, ids: readonly string[]): boolean {
+  const own = rollouts.filter(({ stored }) => stored && ids.includes(stored.id));
+  return own.length > 0 && own.every((each) => isUndo(state, each));
+}
+
 /** Names a configuration change within a sentence, such as "patch no-forward". */
-export function subjectOfChanges(changes: readonly Change[]): string {
+export function subjectOf(
+  facts: ProgressFacts,
+  { changes, rollouts }: Pick<Operation, "changes" | "rollouts">,
+): string {
   const patches = changes.filter(({ type }) => type === ConfigPatch.type);
   if (patches.length === 0) return "a configuration change";
   const names = listedNames(patches.map(({ name }) => name));
   const noun = patches.length === 1 ? "patch" : "patches";
   if (patches.every(({ verb }) => verb === "deleted")) return `the deletion of ${noun} ${names}`;
+  if (isUndoing(facts, rollouts)) return `the undo of ${noun} ${names}`;
   return patches.length === 1 ? `patch ${names}` : `the change of patches ${names}`;
 }

@@ -43,6 +43,7 @@ function verdictOf(
   open: readonly Participant[],
   count: string,
   rollout: Operation | undefined,
+  activity: string,
 ): Verdict {
   const where = (test: (record: MachineRollout) => boolean): string =>
     listedNames(
@@ -59,7 +60,7 @@ function verdictOf(
   }
   const { phase = "progressing" } = rollout ?? {};
   return ["progressing", "watching"].includes(phase)
-    ? { phase: "progressing", text: `rolling out, on ${count}` }
+    ? { phase: "progressing", text: `${activity}, on ${count}` }
     : phase === "paused"
     ? { phase, text: `paused, on ${count}` }
     : { phase: "blocked", text: `blocked, on ${count}` };
@@ -102,9 +103,10 @@ export function listPatchStatuses(
     );
     const lacking = new Set([...open.map((one) => one.id), ...joining]).intersection(selected);
     const [done, total] = [selected.size - lacking.size, selected.size];
-    const count = `${done} of ${counted({ length: total })}`;
+    // A patch that no longer selects a machine stays on it until its turn.
+    const count = total === 0 ? counted(open) : `${done} of ${counted({ length: total })}`;
     const verdict = open.length > 0
-      ? verdictOf(facts, open, count, rollout)
+      ? verdictOf(facts, open, count, rollout, total === 0 ? "being removed" : "rolling out")
       : LABEL_DISABLED in labels
       ? { phase: "disabled", text: "disabled" }
       : total === 0

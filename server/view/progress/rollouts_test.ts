@@ -240,7 +240,7 @@ Deno.test("only a pause without an end needs a person, and only after the runnin
     false,
     "rollout resume prod",
   ]);
-  deepStrictEqual(verdictOf(TESTING, {}).slice(0, 2), ["progressing", false]);
+  deepStrictEqual(verdictOf(TESTING, {}), ["paused", false, "rollout resume prod"]);
 });
 
 Deno.test("a fault that the change may fix, or of a machine whose turn is later, stops nothing", () => {

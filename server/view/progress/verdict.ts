@@ -10,7 +10,7 @@ import type {
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 import { withHostNames } from "../../../resources/machine/host_names.ts";
-import { findHold } from "../../../resources/maintenance/hold.ts";
+import { findHold, isPause } from "../../../resources/maintenance/hold.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
@@ -27,7 +27,7 @@ import { rank } from "../explain/problems.ts";
 import { counted } from "../preview/context.ts";
 import { listActions } from "./actions.ts";
 import { addChecks } from "./checks.ts";
-import { subjectOfChanges } from "./configs.ts";
+import { isUndoing, subjectOf } from "./configs.ts";
 import { codesOf } from "../../../lib/base/reason.ts";
 import { blockerOf, type ProgressFacts } from "./operation.ts";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
@@ -123,9 +123,10 @@ function findBlocker({ kind, machines }: Operation, faults: readonly Obstacle[])
 }
 
 function findVerdict(
-  { state, cluster: { metadata }, nowMs }: ProgressFacts,
+  facts: ProgressFacts,
   operation: Operation,
 ): Pick<Operation, "phase" | "obstacle" | "needsPerson"> {
+  const { state, cluster: { metadata }, nowMs } = facts;
   const { kind, machines, steps, isQueued, phase } = operation;
   if (isQueued || phase === "watching") return { phase: phase || "queued", needsPerson: false };
   if (operation.obstacle) return { phase, obstacle: operation.obstacle, needsPerson: true };
@@ -140,8 +141,12 @@ function findVerdict(
     operation: isRollout(kind) ? kind : undefined,
   });
   const obstacle = findBlocker(operation, faults);
-  if (hold && isRollout(kind) && !machines.some(isActive) && !obstacle?.needsPerson) {
-    const needsPerson = hold.untilMs === undefined;
+  const isIdle = !machines.some(isActive);
+  // A machine finishes its step, but the pause already holds the next. An undo can pass a pause.
+  const holdsNext = isPause(hold) && machines.some((one) => one.phase === "queued") &&
+    !isUndoing(facts, operation.rollouts);
+  if (hold && isRollout(kind) && (isIdle || holdsNext) && !obstacle?.needsPerson) {
+    const needsPerson = isIdle && hold.untilMs === undefined;
     return { phase: "paused", obstacle: blockerOf(hold.blocker), needsPerson };
   }
   if (obstacle === undefined) return { phase: "progressing", needsPerson: false };
@@ -180,10 +185,10 @@ function describeOthers(machines: readonly MachineProgress[]): string {
   return `; ${mayHave}${rest}`;
 }
 
-function headlineOf(operation: Operation): string {
-  const { kind, title, summary, phase, machines, obstacle, changes } = operation;
+function headlineOf(facts: ProgressFacts, operation: Operation): string {
+  const { kind, title, summary, phase, machines, obstacle } = operation;
   const subject = kind === "config"
-    ? subjectOfChanges(changes).replace(/^./, (first) => first.toUpperCase())
+    ? subjectOf(facts, operation).replace(/^./, (first) => first.toUpperCase())
     : SUBJECTS[kind] ?? title;
   const named = (some: readonly MachineProgress[]) => listedNames(some.map(({ name }) => name));
   // The steps of these kinds change every machine several times.
@@ -244,7 +249,10 @@ export function conclude(
   Object.assign(operation, findVerdict(facts, operation));
   markOverdue(facts, operation, problems);
   operation.detail = withHostNames(operation.detail, (id) => facts.rows.get(id)?.name);
-  operation.headline = headlineOf(operation);
+  operation.headline = headlineOf(facts, operation);
+  if (operation.kind === "config" && operation.obstacle && operation.phase !== "paused") {
+    operation.title = `Rollout of ${subjectOf(facts, operation)}`;
+  }
   operation.actions = listActions(facts, operation);
   if (operation.phase !== "watching") addChecks(facts, operation);
 }
