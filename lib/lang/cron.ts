@@ -4,7 +4,14 @@
 
 import { Cron } from "croner";
 
-const FIELDS = "minute, hour, day of the month, month, day of the week";
+const RANGES = {
+  "minute": "0 to 59",
+  "hour": "0 to 23",
+  "day of the month": "1 to 31",
+  "month": "1 to 12, or jan to dec",
+  "day of the week": "0 to 7, or sun to sat",
+};
+const FIELDS = Object.keys(RANGES).join(", ");
 const MAX_LENGTH = 256;
 
 /** Returns the error of an expression, worded to follow the field's name; `undefined` if valid. */
@@ -20,8 +27,20 @@ export function findCronProblem(expression: string): string | undefined {
       : undefined;
   } catch (error) {
     if (!(error instanceof Error)) throw error;
-    return `is not a valid cron expression (${error.message.replace(/^CronPattern: |\.$/g, "")})`;
+    return describeInvalidField(expression.trim().split(/\s+/));
   }
+}
+
+/** The library's errors name its own variables, so each field is tried alone. */
+function describeInvalidField(values: readonly string[]): string {
+  for (const [at, [field, range]] of Object.entries(RANGES).entries()) {
+    try {
+      new Cron(values.map((value, other) => other === at ? value : "*").join(" "));
+    } catch {
+      if (values.length > 1) return `has an invalid ${field}, "${values[at]}"; use ${range}`;
+    }
+  }
+  return 'is not a valid cron expression, such as "0 2 * * sat" or "@daily"';
 }
 
 /** Whether the IANA time zone database has this name, ignoring case. */

@@ -74,7 +74,7 @@ export function describeContent(content: DiskContent | undefined): string {
 export function describeDisk(
   { path, model, size, content }: Pick<InstallDisk, "path" | "model" | "size" | "content">,
 ): string {
-  const parts = [model.trim(), `${Math.round(Number(size) / 1e9)} GB`, describeContent(content)];
+  const parts = [model.trim(), formatDiskSize(size), describeContent(content)];
   return `${path} (${parts.filter(Boolean).join(", ")})`;
 }
 
@@ -92,4 +92,9 @@ export function describeBootableDisks(
     } instead of Talos`,
     advice: `put ${installDisk.path} first in the firmware's boot order`,
   };
+}
+
+/** Disks are sold in decimal units, and `talosctl` lists them so. */
+export function formatDiskSize(bytes: bigint): string {
+  return `${Math.round(Number(bytes) / 1e9)} GB`;
 }

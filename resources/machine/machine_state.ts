@@ -157,7 +157,13 @@ export function conditionOf(given: MachineStateFacts): MachineCondition {
   const waits = facts.waits.filter(isInformative);
   const fault = findFault({ ...facts, waits });
   if (fault !== undefined) return { state: MachineState.NEEDS_YOU, stage, ...fault };
-  if (facts.outOfService) return { state: MachineState.CHANGING, stage, ...facts.outOfService };
+  if (facts.outOfService) {
+    const { cause, sinceMs } = facts.outOfService;
+    const away = spec.connected ? undefined : disconnected(facts);
+    const message = [cause.message, away?.cause?.message].filter(Boolean).join("; ");
+    const untilMs = away?.untilMs ?? Infinity;
+    return { state: MachineState.CHANGING, stage, cause: { ...cause, message }, sinceMs, untilMs };
+  }
   if (!spec.connected) return { stage, ...disconnected(facts) };
   if (member !== undefined) return { stage, ...memberCondition(member, { ...facts, waits }) };
   if (!isRequested && spec.cluster === "") {

@@ -63,7 +63,7 @@ Deno.test("findCronProblem() describes each invalid cron expression", () => {
   }
   assert.match(findCronProblem("0 0 2 * * *") ?? "", /five fields/);
   assert.match(findCronProblem("2026-01-01T02:00") ?? "", /five fields/);
-  assert.match(findCronProblem("0 25 * * *") ?? "", /hour: 25/);
+  assert.match(findCronProblem("0 25 * * *") ?? "", /invalid hour, "25"; use 0 to 23/);
   assert.match(findCronProblem("0 0 30 2 *") ?? "", /no date/);
   assert.match(findCronProblem("@reboot") ?? "", /not a valid cron expression/);
 });

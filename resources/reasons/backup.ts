@@ -86,7 +86,7 @@ export const BackupReason = defineReasons({
   },
   BackupLocationUnavailable: {
     severity: "actionRequired",
-    message: (error: string) => error,
+    message: (error: string) => `cannot use the backup location: ${error}`,
     description: "The server cannot use the directory or S3 bucket that stores etcd backups.",
     remedies: [{
       description:

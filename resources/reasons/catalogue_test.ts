@@ -59,7 +59,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     MembersNotReadopted InstallationNotConfirmed EtcdNotFoundAfterRestore
     NodePressure TalosDiagnostic VolumeFailed BootWaitsForService VarFillingUp
     EtcdPeerAddressChanged TalosVersionDiffers ControlPlaneOnDHCP InstallImagePinned
-    PatchRolledBack RollbackProposed RollbackDidNotHeal PatchSuspected MachineSetOversized
+    PatchFailedBefore PatchRolledBack RollbackProposed RollbackDidNotHeal PatchSuspected MachineSetOversized
     UpgradeSuspected HookFailed ReplicaNotReady ProgressDeadlineExceeded
     AddressPoolExhausted HelmHookFailed MachineVariableMissing OverlayChanged
     CustomInstallerReplaced ImageArgumentsIgnored ImageLosesArguments ImageLosesExtensions
@@ -92,7 +92,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     WireGuardKeyRevoked ConfigDrift EndpointUnreachable VirtualIpWithoutLink BootableDiskRemains
     BackupLocationMissing BackupOnStateDisk CredentialExpiring DeletionProtected DeletionProtectionOff
     EtcdBackupOutdated EvenControlPlaneCount NotificationTargetMissing
-    RecommendedSettingOff ServerBackupFailed ServerBackupOutdated VersionUnsupported
+    RecommendedSettingOff SelectorTakenLiterally ServerBackupFailed ServerBackupOutdated VersionUnsupported
     SettingIgnored SettingRemoved QuorumInOneDomain
     WorkersDependOnServer KubePrismOff ControlPlaneListOutdated BootWaitsForTime DiskNeedsServer
     EndpointIsOneControlPlane EndpointLacksControlPlanes EndpointNotVerified RunningConfigUnknown

@@ -22,6 +22,8 @@ import { describeLastBackup, timeOf } from "./clusters.ts";
 import { type ScanFacts, withLogLine, withNames } from "./machines.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
+import { GitSource } from "../../../resources/git_sources/git_source.ts";
+import { FeaturesConfig } from "../../../resources/system/server.ts";
 
 /** A certificate or key with an end of validity. No field contains a secret. */
 export interface Expiry {
@@ -53,7 +55,7 @@ export function problemFindings(facts: ScanFacts): Finding[] {
     const { ref: { type, id }, cluster, reason, machine, wait } = problem;
     const { code, severity } = reason;
     if (severity !== "actionRequired" || OWN_EVENTS.includes(code)) return [];
-    if (type === JoinRefusal.type) return [];
+    if (type === JoinRefusal.type || type === GitSource.type) return [];
     // Calls to a cluster that is down are expected to fail, and the outage has its own event.
     const status = peekResource(facts.state, ClusterStatus, cluster)?.spec;
     const isFailedCall = wait?.state === "failing" && status?.kubernetesAPIReady === false &&
@@ -61,7 +63,8 @@ export function problemFindings(facts: ScanFacts): Finding[] {
     const hasReportedCause = problem.causedBy?.reason.severity === "actionRequired";
     const isOverdue = code === RolloutReason.ProgressDeadlineExceeded.code;
     const lead = isOverdue && problem.causedBy ? `${problem.causedBy.reason.message}; ` : "";
-    const name = id === cluster ? id : `${TYPES.get(type)?.display.displayType ?? type} ${id}`;
+    const resource = id === cluster ? id : `${TYPES.get(type)?.display.displayType ?? type} ${id}`;
+    const name = type === FeaturesConfig.type ? "the server" : resource;
     return {
       event: "ActionRequired",
       cluster,
@@ -90,7 +93,7 @@ export function serverBackupFindings({ state, nowMs }: ScanFacts): Finding[] {
 }
 
 /** Git sources that corrected drift, or that cannot sync without help. */
-export function sourceFindings({ state }: ScanFacts): Finding[] {
+export function sourceFindings({ state, problems }: ScanFacts): Finding[] {
   return listResources(state, GitSourceStatus).flatMap(({ metadata: { id }, spec }) => {
     const clusters = spec.inventory.filter(({ type }) => type === Cluster.type).map(({ id }) => id);
     const about = {
@@ -110,7 +113,14 @@ export function sourceFindings({ state }: ScanFacts): Finding[] {
     }
     // A git server that stays unreachable needs attention too.
     if ((findReason(spec.code)?.severity ?? "progress") !== "progress") {
-      findings.push({ ...about, event: "ActionRequired", group: spec.code, message: spec.message });
+      const problem = problems.find(({ ref }) => ref.type === GitSource.type && ref.id === id);
+      findings.push({
+        ...about,
+        ...problem && { problem },
+        event: "ActionRequired",
+        group: spec.code,
+        message: spec.message,
+      });
     }
     return findings;
   });

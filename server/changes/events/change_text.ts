@@ -107,7 +107,8 @@ const PHRASES: ReadonlyMap<string, Phrase> = new Map([
     if (is && !is.isReturning) {
       return `took ${id} out of service${is.powerOff ? ", with a shutdown" : ""}: ${is.reason}`;
     }
-    if (is || was && !after) return `returned ${id} to service`;
+    if (is) return `requested the return of ${id} to service`;
+    if (was && !after) return `returned ${id} to service`;
     if (purpose === Purpose.DRAIN) return `${after ? "requested" : "ended"} a drain of ${id}`;
     const action = purpose === Purpose.REBOOT ? "a reboot" : "a wipe of the data disks";
     return `${after ? "requested" : "canceled"} ${action} of ${id}`;

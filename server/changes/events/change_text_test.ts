@@ -21,7 +21,7 @@ Deno.test("a drain request reads as what the user asked for", () => {
   deepStrictEqual([textOf(), textOf({ reason }), textOf({ reason, isReturning: true })], [
     "ann requested a drain of worker-1",
     "ann took worker-1 out of service: new disk",
-    "ann returned worker-1 to service",
+    "ann requested the return of worker-1 to service",
   ]);
 });
 

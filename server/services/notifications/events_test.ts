@@ -46,6 +46,7 @@ import {
   LABEL_CONTROL_PLANE_ROLE,
 } from "../../../resources/labels.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { GitSource } from "../../../resources/git_sources/git_source.ts";
 
 const DAY = 1440 * MINUTE;
 
@@ -151,6 +152,7 @@ Deno.test("waits, unhealthy machines and git sources require action", async () =
   await wait("a", Cluster.type, "NoInstallDisk");
   await wait("a", Cluster.type, "ManifestsFailed");
   await wait("a", Cluster.type, "ClusterPaused", "blocked");
+  await wait("fleet", GitSource.type, "GitAccessDenied");
   await site.put(GitSourceStatus, "fleet", { code: "GitAccessDenied", message: "HTTP 401" });
   deepEqual(await site.titlesAfter(3 * MINUTE), [
     "[warning] action is required: NoInstallDisk (and 2 more events)",

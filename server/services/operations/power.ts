@@ -65,7 +65,9 @@ export async function reboot(
     return { effects: [effect, ...held, ...ofEtcd, ...ofEndpoint, ...pinned], isQueued: true };
   }
   const ofEtcd = await takeDown(operation, "reboot", request, send);
-  const effect = cluster === undefined ? `it ${verb}` : `it ${verb}; it is not drained first`;
+  const isDrained = peekResource(state, MachineDisruption, id)?.spec.isDrained;
+  const ofDrain = isDrained ? "it stays drained" : "it is not drained first";
+  const effect = cluster === undefined ? `it ${verb}` : `it ${verb}; ${ofDrain}`;
   return { effects: [effect, ...ofEtcd, ...ofEndpoint], isQueued: false };
 }
 

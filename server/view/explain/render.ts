@@ -15,6 +15,7 @@ import {
   onlyCauses,
   remedyLines,
 } from "../../../resources/reasons/problem_text.ts";
+import { FeaturesConfig } from "../../../resources/system/server.ts";
 
 const HEADINGS: Readonly<Record<Severity, string>> = {
   actionRequired: "Action required",
@@ -48,6 +49,8 @@ export function renderProblems(problems: readonly Obstacle[], nowMs: number): st
 
 /** A resource by its short type name: `MachineSet "prod-workers"`. */
 export function describeResource({ type, id }: Pick<Ref, "type" | "id">): string {
+  // Controllers use this singleton for the server itself.
+  if (type === FeaturesConfig.type) return "the server";
   const declared = CATALOGUE.find((each) => each.type === type);
   return `${declared?.display.displayType ?? type} "${id}"`;
 }
@@ -84,7 +87,7 @@ function linesOf(problem: Obstacle, nowMs: number, clusters: readonly string[] =
     ...fieldLines("Symptoms", ...symptoms.map((one) => `${describeSymptom(one)} (${one.code})`)),
     ...fieldLines("Next step", severity === "progress" || remedies.length > 0 ? "" : nextStep),
     ...remedyLines(problem),
-    ...fieldLines("Revert", ...reverts),
+    ...fieldLines("Undo", ...reverts),
     ...fieldLines("Automatic", autoRevert),
     ...fieldLines("Cluster", listedNames(clusters, MAX_NAMES)),
     ...fieldLines(machine ? "Machine" : "Resource", names.join(", ") + more),
