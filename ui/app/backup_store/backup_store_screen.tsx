@@ -20,10 +20,11 @@ import { Load } from "../../core/parts/load.tsx";
 import { Page } from "../../core/parts/page.tsx";
 import { Text } from "../../core/parts/text.tsx";
 import { write } from "../../core/preview/apply.ts";
-import { type Proposal, usePropose } from "../../core/preview/proposal.ts";
+import { type Plan, type Proposal, usePropose } from "../../core/preview/proposal.ts";
 import { call, creation, removal, update } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { ClusterBackups } from "./cluster_backups.tsx";
+import { describeConflicts, mergeEdits } from "../../core/preview/merge.ts";
 
 type Stored = Resource<typeof EtcdBackupS3Config>;
 
@@ -35,7 +36,10 @@ const OLD_BACKUPS =
   "Existing backups stay in the old bucket, and cannot be restored until it is the store again.";
 
 /** An empty field keeps its stored value. A session token is valid only with its own key. */
-function credentialsOf(stored: Stored | undefined, typed: Fields): typeof NO_CREDENTIALS {
+function credentialsOf(
+  stored: Stored | undefined,
+  typed: typeof NO_CREDENTIALS,
+): typeof NO_CREDENTIALS {
   const before = stored?.spec ?? NO_CREDENTIALS;
   const hasNewKey = typed.accessKeyId + typed.secretAccessKey !== "";
   return {
@@ -45,35 +49,51 @@ function credentialsOf(stored: Stored | undefined, typed: Fields): typeof NO_CRE
   };
 }
 
+function fieldsOf(stored: Stored | undefined): Fields {
+  const { bucket = "", region = "", endpoint = "" } = stored?.spec ?? {};
+  return { bucket, region, endpoint, ...NO_CREDENTIALS };
+}
+
 /** A call and not a write, because the preview of a write would show the credentials. */
-function bucketChange(stored: Stored | undefined, fields: Fields): Proposal {
-  const { accessKeyId, secretAccessKey, sessionToken } = fields;
-  const keeps = stored !== undefined && accessKeyId + secretAccessKey + sessionToken === "";
-  const [bucket, region, endpoint] = [
-    fields.bucket.trim(),
-    fields.region.trim(),
-    fields.endpoint.trim(),
-  ];
-  const spec = { ...credentialsOf(stored, fields), bucket, region, endpoint };
-  const save = (api: Api) =>
-    write(
-      api,
-      stored
-        ? update(EtcdBackupS3Config, stored, { spec })
-        : creation(EtcdBackupS3Config, S3_CONFIG_ID, { spec }),
-    );
-  const moves = stored && (stored.spec.bucket !== bucket || stored.spec.endpoint !== endpoint);
+async function planBucket(
+  api: Api,
+  opened: Stored | undefined,
+  typed: Partial<Fields>,
+): Promise<Plan> {
+  const stored = await api.find(EtcdBackupS3Config, S3_CONFIG_ID);
+  const specOf = (from: Stored | undefined) => ({
+    ...fieldsOf(from),
+    ...credentialsOf(from, NO_CREDENTIALS),
+  });
+  const fields = { ...fieldsOf(opened), ...typed };
+  const edited = {
+    bucket: fields.bucket.trim(),
+    region: fields.region.trim(),
+    endpoint: fields.endpoint.trim(),
+    ...credentialsOf(opened, fields),
+  };
+  const { value: spec, conflicts } = mergeEdits(specOf(opened), edited, specOf(stored));
+  const keeps = stored !== undefined &&
+    fields.accessKeyId + fields.secretAccessKey + fields.sessionToken === "";
+  // Credentials go only to the endpoint that the user has typed them for.
+  const isMisdirected = !keeps && spec.endpoint !== edited.endpoint;
+  const step = stored
+    ? update(EtcdBackupS3Config, stored, { spec })
+    : creation(EtcdBackupS3Config, S3_CONFIG_ID, { spec });
+  const moves = stored &&
+    (stored.spec.bucket !== spec.bucket || stored.spec.endpoint !== spec.endpoint);
   return {
-    title: "Set the backup store",
-    verb: "Test and save",
-    plan: () => ({
-      steps: [call(`Store etcd backups in the bucket ${bucket}`, save)],
-      notes: [
-        "The server first writes a test object, and saves nothing if that fails.",
-        keeps ? "The stored credentials are kept." : "The credentials are not shown again.",
-        ...moves ? [OLD_BACKUPS] : [],
-      ],
-    }),
+    steps: [call(`Store etcd backups in the bucket ${spec.bucket}`, (api) => write(api, step))],
+    problems: opened && !stored
+      ? ["Another user has removed the bucket."]
+      : describeConflicts({ conflicts: [...conflicts, ...isMisdirected ? ["endpoint"] : []] }),
+    notes: [
+      "The server first writes a test object, and saves nothing if that fails.",
+      keeps
+        ? "The stored credentials are kept."
+        : "Admins can reveal the credentials under Resources.",
+      ...moves ? [OLD_BACKUPS] : [],
+    ],
   };
 }
 
@@ -92,23 +112,35 @@ function bucketRemoval(stored: Stored): Proposal {
 
 function BucketCard({ stored }: { readonly stored: Stored | undefined }) {
   const propose = usePropose();
-  const [typed, setTyped] = useState<Partial<Fields>>({});
-  const { bucket = "", region = "", endpoint = "" } = stored?.spec ?? {};
-  const fields: Fields = { bucket, region, endpoint, ...NO_CREDENTIALS, ...typed };
+  // The form follows the stored bucket until the user begins to type.
+  const [draft, setDraft] = useState<{ opened: Stored | undefined; typed: Partial<Fields> }>();
+  const { opened, typed } = draft ?? { opened: stored, typed: {} };
+  const fields = { ...fieldsOf(opened), ...typed };
   const bind = (key: keyof Fields) => ({
     value: fields[key],
-    onChange: (text: string) => setTyped({ ...typed, [key]: text }),
+    onChange: (text: string) => setDraft({ opened, typed: { ...typed, [key]: text } }),
   });
+  const discard = (): void => setDraft(undefined);
+  const preview = (): void =>
+    propose({
+      title: "Set the backup store",
+      verb: "Test and save",
+      plan: (api) => planBucket(api, opened, typed),
+      onApplied: discard,
+    });
   const secret = stored ? { placeholder: "Stored; enter to replace" } : { required: true };
   const remove: Action[] = stored
     ? [{ label: "Remove", needs: "Admin", run: () => propose(bucketRemoval(stored)) }]
     : [];
   return (
-    <Card title="S3 bucket" actions={remove}>
+    <Card
+      title="S3 bucket"
+      actions={[...draft ? [{ label: "Discard changes", run: discard }] : [], ...remove]}
+    >
       <Form
         needs="Admin"
-        disabled={stored && Object.keys(typed).length === 0 && "No changes to apply"}
-        onSubmit={() => propose({ ...bucketChange(stored, fields), onApplied: () => setTyped({}) })}
+        disabled={stored && !draft && "No changes to apply"}
+        onSubmit={preview}
       >
         <div className="fields">
           <TextField label="Bucket" required placeholder="etcd-backups" {...bind("bucket")} />

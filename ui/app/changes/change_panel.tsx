@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** A side panel that shows the diff of one past change and can revert the change. @module */
+/** A side panel that shows the diff of one past change and can undo the change. @module */
 
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { HistoryService, type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
@@ -72,7 +72,7 @@ function Details({ change }: { change: PastChange }) {
       )}
       <div className="row">
         <Button
-          label="Revert"
+          label="Undo"
           icon="history"
           needs={needToWrite(type, cluster)}
           disabled={isSecret
@@ -80,8 +80,8 @@ function Details({ change }: { change: PastChange }) {
             : !isKept && "The previous content is not in the history"}
           run={() =>
             propose({
-              title: `Revert the change of ${id}`,
-              verb: "Revert",
+              title: `Undo the change of ${id}`,
+              verb: "Undo",
               plan: (api) => revertPlan(api, change.number),
             })}
         />

@@ -105,7 +105,7 @@ export function ChangesScreen() {
       title="Changes"
       help="access/security-model#audit-log"
       fill
-      summary="Review and revert changes by users and service accounts"
+      summary="Review and undo changes by users and service accounts"
       panel={panel}
     >
       <Tabs

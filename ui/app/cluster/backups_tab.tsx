@@ -38,6 +38,7 @@ import { clusterOperatorRole, useClusterView } from "./cluster_view.ts";
 import { formatDurationField, parseDurationField } from "./duration_field.ts";
 import { newRequestId, RestoreDialog } from "./restore.tsx";
 import { LastRestore } from "./restore_result.tsx";
+import { describeConflicts, mergeEdits } from "../../core/preview/merge.ts";
 
 const TYPES = { named: [Cluster, EtcdBackupStatus, EtcdRecoveryStatus], labelled: [EtcdBackup] };
 
@@ -217,20 +218,24 @@ function ScheduleDialog(
   { id, interval, onClose }: { id: string; interval: string; onClose: () => void },
 ) {
   const propose = usePropose();
+  const [opened] = useState({ interval });
   const [text, setText] = useState(interval);
   const { ms, error } = parseDurationField(text);
   const plan = async (api: Api): Promise<Plan> => {
     const stored = await getCluster(api, id);
     const { $typeName: _, ...spec } = stored.spec;
     const backupConfiguration = ms === 0 ? {} : { enabled: true, interval: durationFromMs(ms) };
-    return { steps: [update(Cluster, stored, { spec: { ...spec, backupConfiguration } })] };
+    return {
+      steps: [update(Cluster, stored, { spec: { ...spec, backupConfiguration } })],
+      problems: describeConflicts(mergeEdits(opened, { interval: text }, { interval })),
+    };
   };
   return (
     <Dialog title="Schedule backups" onClose={onClose}>
       <Form
         submit="Preview"
         needs={clusterOperatorRole(id)}
-        disabled={error}
+        disabled={error || text === opened.interval && "No changes to apply"}
         onSubmit={() => propose({ title: `Schedule the backups of ${id}`, plan, onDone: onClose })}
       >
         <TextField

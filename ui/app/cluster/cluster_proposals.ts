@@ -3,7 +3,7 @@
 /** Cluster-wide actions for the preview dialog: delete, protect, lock, and rotate a CA. @module */
 
 import { CodedError } from "../../../lib/base/errors.ts";
-import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
+import { type Metadata, refOf, type Resource } from "../../../lib/cosi/resource.ts";
 import { sameRecord } from "../../../lib/cosi/state/same_record.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -46,22 +46,31 @@ export function clusterDeletion(ids: readonly string[]): Proposal {
   };
 }
 
+function idsOf(clusters: readonly Metadata[]): string[] {
+  return clusters.map(({ id }) => id);
+}
+
 /** Names one cluster, or counts several. */
 export function nameOfClusters(ids: readonly string[]): string {
   return ids.length === 1 ? ids.join() : count(ids.length, "cluster");
 }
 
-/** Removes and sets labels or annotations. Clusters that have the result already are skipped. */
+/**
+ * Removes and sets labels or annotations of the clusters as a form has `opened` them, so that the
+ * preview finds the changes of others. Clusters that have the result already are skipped.
+ */
 export async function planMetadata(
   api: Api,
-  ids: readonly string[],
+  opened: readonly Metadata[],
   field: "labels" | "annotations",
   set: Readonly<Record<string, string>>,
   dropped: readonly string[],
 ): Promise<Plan> {
   const writes = new Map<string, Write>();
-  await forEachConcurrently(ids, async (id) => {
-    const stored = await getCluster(api, id);
+  const ids = idsOf(opened);
+  await forEachConcurrently(opened, async (metadata) => {
+    const { id } = metadata;
+    const stored = { ...await getCluster(api, id), metadata };
     const kept = Object.entries(stored.metadata[field]).filter(([key]) => !dropped.includes(key));
     const next = { ...Object.fromEntries(kept), ...set };
     if (sameRecord(next, stored.metadata[field])) return;
@@ -77,10 +86,11 @@ export async function planMetadata(
 
 /** Sets and removes labels of clusters. Other labels are kept. */
 export function clusterLabelling(
-  ids: readonly string[],
+  clusters: readonly Metadata[],
   set: Readonly<Record<string, string>>,
   dropped: readonly string[],
 ): Proposal {
+  const ids = idsOf(clusters);
   const pairs = Object.entries(set).map(([key, value]) => `${key}=${value}`);
   const words = [
     ...dropped.filter((key) => !Object.hasOwn(set, key)).map((key) => `${key}-`),
@@ -91,7 +101,7 @@ export function clusterLabelling(
   return {
     title: `Label ${nameOfClusters(ids)}`,
     plan: async (api) => ({
-      ...await planMetadata(api, ids, "labels", set, dropped),
+      ...await planMetadata(api, clusters, "labels", set, dropped),
       notes: ["Notification targets and new staged upgrades select clusters by their labels."],
       command: isPlain
         ? ids.map((id) => ctl("cluster", "label", id, ...words)).join("\n")
@@ -101,7 +111,8 @@ export function clusterLabelling(
 }
 
 /** Makes clusters follow patch releases after a delay; without a delay, no channel. */
-export function clusterChannel(ids: readonly string[], delay: string | undefined): Proposal {
+export function clusterChannel(clusters: readonly Metadata[], delay: string | undefined): Proposal {
+  const ids = idsOf(clusters);
   const [channelKey, delayKey] = [SETTINGS.releaseChannel.key, SETTINGS.releaseDelayMs.key];
   const set = delay === undefined ? {} : { [channelKey]: PATCH_CHANNEL, [delayKey]: delay };
   const words = delay === undefined ? ["none"] : [PATCH_CHANNEL, "--channel-delay", delay];
@@ -112,7 +123,7 @@ export function clusterChannel(ids: readonly string[], delay: string | undefined
   return {
     title: `Set the release channel of ${nameOfClusters(ids)}`,
     plan: async (api) => ({
-      ...await planMetadata(api, ids, "annotations", set, [channelKey, delayKey]),
+      ...await planMetadata(api, clusters, "annotations", set, [channelKey, delayKey]),
       notes: [note],
       command: ids.map((id) => ctl("cluster", "set", id, "--channel", ...words)).join("\n"),
     }),
@@ -169,7 +180,10 @@ export function clusterLock(id: string, isLocked: boolean, identity = "anonymous
 }
 
 const CA_TYPES = {
-  Talos: { type: RotateTalosCA, after: "Existing break-glass talosconfigs stop working." },
+  Talos: {
+    type: RotateTalosCA,
+    after: "Afterwards, earlier break-glass talosconfigs no longer work.",
+  },
   Kubernetes: {
     type: RotateKubernetesCA,
     after:

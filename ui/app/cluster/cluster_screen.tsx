@@ -50,6 +50,7 @@ import {
   restoreActivities,
   ROLLING_OUT,
   withProblem,
+  withStop,
 } from "./health.ts";
 import { MaintenanceTab, usePause } from "./maintenance.tsx";
 import { OverviewTab } from "./overview_tab.tsx";
@@ -89,8 +90,12 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
   const own = healthOf(status?.spec, activities, members);
   const isRollingOut = own.tone === "running" &&
     operations.some(({ kind, phase }) => isRollout(kind) && phase !== "watching");
-  const health = withProblem(isRollingOut ? ROLLING_OUT : own, problem);
-  const isBlocked = operations.some(({ obstacle }) => obstacle !== undefined);
+  const stopped = operations.find(({ obstacle }) => obstacle !== undefined);
+  const health = withStop(
+    withProblem(isRollingOut ? ROLLING_OUT : own, problem),
+    stopped,
+    status?.spec,
+  );
   const isLocked = cluster !== undefined && isLockedCluster(cluster);
   const policy = useExisting(RiskPolicy, RISK_POLICY_ID).value;
   const hasProtection = isProtected(cluster?.metadata, policy);
@@ -165,7 +170,7 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
                     work until the CAs are rotated.
                   </Notice>
                 )}
-                {problem && status?.spec.ready && activities.length === 0 && !isBlocked && (
+                {problem && status?.spec.ready && activities.length === 0 && !stopped && (
                   <Notice tone="attention" title={capitalize(problem.reason)}>
                     {problem.nextStep}
                   </Notice>

@@ -25,11 +25,10 @@ interface FormProps {
 }
 
 function LabelsForm({ clusters, onSubmit }: FormProps) {
-  const ids = clusters.map(({ id }) => id);
   return (
     <LabelEditForm
       rows={clusters}
-      onSubmit={(set, dropped) => onSubmit(clusterLabelling(ids, set, dropped))}
+      onSubmit={(set, dropped) => onSubmit(clusterLabelling(clusters, set, dropped))}
     />
   );
 }
@@ -52,7 +51,7 @@ function ChannelForm({ clusters, onSubmit }: FormProps) {
   return (
     <Form
       disabled={error}
-      onSubmit={() => onSubmit(clusterChannel(clusters.map(({ id }) => id), delay))}
+      onSubmit={() => onSubmit(clusterChannel(clusters, delay))}
     >
       <Select
         label="Channel"

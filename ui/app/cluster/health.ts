@@ -17,8 +17,11 @@ import type { MachineRow } from "../../core/fleet/row.ts";
 import type { Tone } from "../../core/parts/badge.tsx";
 import { count } from "../../core/text/format.ts";
 import { isPlannedDowntime } from "./planned_downtime.ts";
+import type { Operation } from "../../../proto/gen/batuta/progress_pb.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { sortedBy } from "../../core/text/order.ts";
+import { describePhase, toneOfPhase } from "../progress/phases.ts";
+import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 
 /** The color and text of a status badge. */
 export interface Health {
@@ -91,6 +94,21 @@ export function withProblem(
   if (health.tone === "attention" || health.tone === "offline") return health;
   const word = problem.needsPerson ? "action required" : "not ready";
   return { tone: "attention", word, text: problem.reason };
+}
+
+/** A stopped rollout gives its cluster the state of its card, unless the cluster has a worse one. */
+export function withStop(
+  health: Health,
+  stopped: Pick<Operation, "kind" | "phase"> | undefined,
+  status: ClusterStatusSpec | undefined,
+): Health {
+  if (stopped === undefined || !isRollout(stopped.kind) || !status?.kubernetesAPIReady) {
+    return health;
+  }
+  const tone = toneOfPhase(stopped.phase);
+  const isWorse = health.tone === "attention" &&
+    (tone !== "attention" || status.machines?.connected === 0);
+  return isWorse ? health : { tone, word: describePhase(stopped.phase) };
 }
 
 /**

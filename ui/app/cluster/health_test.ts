@@ -8,7 +8,7 @@ import {
   OngoingTaskSpecSchema,
 } from "../../../proto/gen/omni/specs_pb.ts";
 import type { MachineState } from "../../core/fleet/row.ts";
-import { activitiesOf, healthOf } from "./health.ts";
+import { activitiesOf, type Health, healthOf, withStop } from "./health.ts";
 
 /** The badge of a cluster in which only the running machines are connected. */
 function badgeOf(...states: MachineState[]): string[] {
@@ -49,4 +49,19 @@ Deno.test("the badge names the Talos upgrade while the Kubernetes upgrade waits 
     { spec: create(OngoingTaskSpecSchema, { details: { case: kind, value: {} } }) }
   ));
   deepEqual(healthOf(undefined, activitiesOf(tasks), []).word, "upgrading Talos");
+});
+
+Deno.test("a stopped rollout has one state, unless the cluster has a worse one", () => {
+  const status = create(ClusterStatusSpecSchema, { kubernetesAPIReady: true });
+  const wordOf = (health: Health, phase: string, of = status) =>
+    withStop(health, { kind: "config", phase }, of).word;
+  const [busy, broken] = [{ tone: "changing", word: "rolling out" }, {
+    tone: "attention",
+    word: "not ready",
+  }] as const;
+  deepEqual([wordOf(busy, "paused"), wordOf(broken, "rolled-back")], ["paused", "rolled back"]);
+  deepEqual([
+    wordOf(broken, "paused"),
+    wordOf(broken, "failed", { ...status, kubernetesAPIReady: false }),
+  ], ["not ready", "not ready"]);
 });

@@ -25,9 +25,18 @@ import { DisruptionBudgetCard } from "./disruption_budget.tsx";
 import { PauseDialog } from "./pause_dialog.tsx";
 import { SettingsCard } from "./setting_forms.tsx";
 import { parseDurationField } from "./duration_field.ts";
-import { windowAddition, windowOpening, windowRemoval } from "./maintenance_proposals.ts";
+import {
+  windowAddition,
+  windowClosing,
+  windowOpening,
+  windowRemoval,
+} from "./maintenance_proposals.ts";
 import { RepairCard } from "./repair.tsx";
 import { pauseProposal } from "./verb_proposals.ts";
+import { findCronProblem, isTimeZone } from "../../../lib/lang/cron.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import { useNow } from "../../core/hooks/now.ts";
+import { printTime } from "../../../resources/maintenance/pause.ts";
 
 /** Returns the pause action (or "Resume" for a paused cluster) and its dialog. */
 export function usePause(id: string, label: string): { action: Action; dialog: ReactNode } {
@@ -58,15 +67,24 @@ function WindowDialog({ id, onClose }: DialogProps) {
     duration: word,
     timeZone: timeZone.trim() || "UTC",
   };
+  const cronProblem = findCronProblem(added.cron);
+  const cronError = cronProblem && `The schedule ${cronProblem}`;
+  const zoneError = !isTimeZone(added.timeZone) && "Enter a time zone such as Europe/Berlin or UTC";
   const preview = () => propose({ ...windowAddition(id, added), onDone: onClose });
   return (
     <Dialog title="Add a maintenance window" onClose={onClose}>
-      <Form submit="Preview" needs={clusterOperatorRole(id)} disabled={error} onSubmit={preview}>
+      <Form
+        submit="Preview"
+        needs={clusterOperatorRole(id)}
+        disabled={cronError || error || zoneError}
+        onSubmit={preview}
+      >
         <TextField
           label="Opens"
           required
           value={cron}
           onChange={setCron}
+          error={cronError}
           hint="Cron expression: minute, hour, day of the month, month, day of the week."
         />
         <TextField label="Duration" required value={length} onChange={setLength} error={error} />
@@ -74,6 +92,7 @@ function WindowDialog({ id, onClose }: DialogProps) {
           label="Time zone"
           value={timeZone}
           onChange={setTimeZone}
+          error={zoneError}
           suggestions={Intl.supportedValuesOf("timeZone")}
         />
       </Form>
@@ -85,7 +104,9 @@ function WindowDialog({ id, onClose }: DialogProps) {
 export function MaintenanceTab({ id }: { readonly id: string }) {
   const propose = usePropose();
   const [dialog, setDialog] = useParam("dialog");
-  const windows = mapRemote(useExisting(ClusterMaintenance, id), ({ spec }) => spec.windows);
+  const maintenance = useExisting(ClusterMaintenance, id);
+  const windows = mapRemote(maintenance, ({ spec }) => spec.windows);
+  const [openUntilMs, nowMs] = [instantMs(maintenance.value?.spec.openUntil), useNow(20_000)];
   const isClosed = useDisruptionBlock(id)?.kind === "window";
   const needs = clusterOperatorRole(id);
   const open = () => propose(windowOpening(id));
@@ -125,6 +146,17 @@ export function MaintenanceTab({ id }: { readonly id: string }) {
             </ul>
           )}
         </Load>
+        {openUntilMs > nowMs && (
+          <div className="row">
+            <span>A one-time window is open until {printTime(openUntilMs)}.</span>
+            <Button
+              label="Close the window"
+              kind="quiet"
+              needs={needs}
+              run={() => propose(windowClosing(id))}
+            />
+          </div>
+        )}
       </Card>
       <DisruptionBudgetCard id={id} />
       <RepairCard id={id} />

@@ -100,6 +100,12 @@ export function windowOpening(id: string): Proposal {
   return proposalOf(`Open the window of ${id}`, id, ["window", "open", id, "--for", "1h"], edit);
 }
 
+/** Ends the window that {@linkcode windowOpening} has opened. */
+export function windowClosing(id: string): Proposal {
+  const edit: Edit = ({ openUntil: _, ...fields }) => fields;
+  return proposalOf(`Close the window of ${id}`, id, ["window", "open", id, "--for", "0s"], edit);
+}
+
 /** Enables auto-repair, or changes the fields of its rule that differ from the `opened` one. */
 export function repairEnabling(
   id: string,

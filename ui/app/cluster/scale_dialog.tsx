@@ -16,6 +16,7 @@ import { ctl } from "../../core/text/safe.ts";
 import { clusterOperatorRole, useClusterView } from "./cluster_view.ts";
 import { draftOfSet, newSetDraft, scalingOf, type SetDraft } from "./set_draft.ts";
 import { SetFields } from "./set_fields.tsx";
+import { describeConflicts, mergeEdits } from "../../core/preview/merge.ts";
 
 interface ScaleProps {
   readonly cluster: string;
@@ -51,28 +52,36 @@ function commandOf(cluster: string, set: string, before: SetDraft, draft: SetDra
   return ctl("cluster", "scale", cluster, "--set", set, ...flags);
 }
 
+/** The fields of a set with a class. The machines of another set are added and removed one by one. */
+function sizeOf({ machineClass, size, takesAll }: SetDraft) {
+  return { machineClass, size, takesAll };
+}
+
 function ScaleForm({ cluster, set, onClose, view }: ScaleProps & { readonly view: LiveView }) {
   const propose = usePropose();
-  const [before] = useState(() => {
-    const stored = view(MachineSet).get(set);
-    return stored && draftOfSet(stored, view(MachineSetNode).values());
-  });
+  const stored = view(MachineSet).get(set);
+  const present = stored && draftOfSet(stored, view(MachineSetNode).values());
+  const [before] = useState(present);
   const [draft, setDraft] = useState(() => {
     const sets = [...view(MachineSet).values()].map((one) => draftOfSet(one, []));
     return before ??
       newSetDraft(!sets.some((one) => one.isControlPlane), sets.map(({ name }) => name));
   });
   const title = before ? `Scale ${set}` : `Add set ${draft.name.trim()} to ${cluster}`;
-  const value = { ...scalingOf(cluster, draft, before), ...before && { set } };
+  const merged = before && present && mergeEdits(sizeOf(before), sizeOf(draft), sizeOf(present));
+  const conflicts = merged ? describeConflicts(merged) : [];
+  const wanted = { ...draft, ...merged?.value };
+  const value = { ...scalingOf(cluster, wanted, before), ...before && { set } };
   const isTaken = !before && !!lookUpSet([...view(MachineSet).values()], cluster, value.set);
   const preview = () =>
     propose({
       title,
-      plan: async (api) => ({
-        ...await operationPlan(api, title, { case: "scale", value }),
-        command: before && commandOf(cluster, set, before, draft),
-        follow: [refOf(Cluster, cluster)],
-      }),
+      plan: async (api) =>
+        conflicts.length > 0 ? { steps: [], problems: conflicts } : ({
+          ...await operationPlan(api, title, { case: "scale", value }),
+          command: before && commandOf(cluster, set, before, wanted),
+          follow: [refOf(Cluster, cluster)],
+        }),
       onDone: onClose,
     });
   return (

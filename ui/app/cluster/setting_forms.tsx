@@ -32,7 +32,8 @@ import { clusterOperatorRole, useClusterView } from "./cluster_view.ts";
 /** The new values of the edited settings. An empty value restores the default. */
 type Edits = ReadonlyMap<PlainSetting, string>;
 
-function settingsChange(id: string, title: string, edits: Edits): Proposal {
+function settingsChange(cluster: Metadata, title: string, edits: Edits): Proposal {
+  const { id } = cluster;
   const set = [...edits].flatMap(([{ key }, value]) => value ? [[key, value]] : []);
   const keys = [...edits.keys()].map(({ key }) => key);
   const flags = [...edits].flatMap((
@@ -41,7 +42,7 @@ function settingsChange(id: string, title: string, edits: Edits): Proposal {
   return {
     title: `Change the ${title.toLowerCase()} of ${id}`,
     plan: async (api) => ({
-      ...await planMetadata(api, [id], "annotations", Object.fromEntries(set), keys),
+      ...await planMetadata(api, [cluster], "annotations", Object.fromEntries(set), keys),
       command: ctl("cluster", "set", id, ...flags),
     }),
   };
@@ -77,8 +78,9 @@ interface DialogProps {
 }
 
 /** Edits the settings of one group, and writes only the edited ones. */
-export function SettingsDialog({ title, group, cluster, onClose }: DialogProps) {
+export function SettingsDialog({ title, group, onClose, ...props }: DialogProps) {
   const propose = usePropose();
+  const [cluster] = useState(props.cluster);
   const [typed, setTyped] = useState<Edits>(new Map());
   const edits: Edits = new Map(
     [...typed].map(([setting, text]) => [setting, readTypedValue(setting, text) ?? ""]),
@@ -94,7 +96,7 @@ export function SettingsDialog({ title, group, cluster, onClose }: DialogProps) 
         disabled={edits.size === 0
           ? "Change a value first"
           : [...edits.keys()].map(errorOf).find(Boolean)}
-        onSubmit={() => propose({ ...settingsChange(cluster.id, title, edits), onDone: onClose })}
+        onSubmit={() => propose({ ...settingsChange(cluster, title, edits), onDone: onClose })}
       >
         {settingsIn(group).filter(isPlainSetting).map((setting) => (
           <SettingField

@@ -32,6 +32,7 @@ export function verbProposal(
   return {
     title,
     verb: label,
+    isPause: requests.every(({ verb }) => verb === "pause"),
     async plan(api) {
       const plans = await Array.fromAsync(requests, (request) => planOf(api, request));
       const [first, second] = plans;
@@ -51,6 +52,9 @@ function joinPlans(plans: readonly Plan[]): Plan {
       complete: previews.every(({ complete }) => complete),
       actions: previews.flatMap(({ actions }) => actions),
       problems: previews.flatMap(({ problems }) => problems),
+      effects: previews.flatMap(({ effects }) => effects),
+      risks: previews.flatMap(({ risks }) => risks),
+      installDisks: Object.assign({}, ...previews.map(({ installDisks }) => installDisks)),
     }),
     independent: true,
   };
@@ -72,6 +76,6 @@ export function pauseProposal(
       scope.map((target) => ({ verb, target, ...details })),
     );
   }
-  const { title, plan } = verbProposal(`${word} all clusters`, [{ verb, all: true, ...details }]);
-  return { title, plan: async (api) => ({ ...await plan(api), follow: [] }) };
+  const proposal = verbProposal(`${word} all clusters`, [{ verb, all: true, ...details }]);
+  return { ...proposal, plan: async (api) => ({ ...await proposal.plan(api), follow: [] }) };
 }

@@ -59,7 +59,10 @@ function rowOf(
   const { metadata, metadata: { id } } = cluster;
   const versions = describeVersions(cluster.spec, status?.spec);
   const labels = userLabelsOf(metadata.labels);
-  const health = withProblem(healthOf(status?.spec, activities, members), problem);
+  const own = healthOf(status?.spec, activities, members);
+  const isHeld = pause !== undefined && own === activities[0] && own.tone === "changing" &&
+    metadata.phase === "running";
+  const health = withProblem(isHeld ? { ...own, word: "paused" } : own, problem);
   const remarks = [
     isLockedCluster(cluster) && "locked",
     pause && describePause(...detailsOf(pause)),

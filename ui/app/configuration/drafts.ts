@@ -24,6 +24,8 @@ interface Draft extends PatchEdits {
   /** The stored text when editing began. `write` identifies that version of the resource. */
   readonly base: string;
   readonly write: string;
+  /** The stored description when the user began to edit it. */
+  readonly described?: string;
   readonly savedMs: number;
 }
 
@@ -96,6 +98,8 @@ export function useDraft(cluster: string, stored: Stored) {
         ...origin,
         ...draft,
         ...draft?.text === undefined && origin,
+        ...draft?.description === undefined &&
+          { described: stored?.metadata.annotations.description ?? "" },
         ...edits,
         savedMs: Date.now(),
       }),

@@ -33,6 +33,7 @@ import { patchDeletion, patchSwitch } from "./patch_proposals.ts";
 import { ResultSection } from "./result.tsx";
 import { type ClusterOutline, scopeOf, scopesOf } from "./scopes.ts";
 import { withSecretList } from "../../../resources/config/secret_list.ts";
+import { describeConflicts, mergeEdits } from "../../core/preview/merge.ts";
 
 interface PatchEditorProps {
   readonly outline: ClusterOutline;
@@ -90,7 +91,14 @@ export function PatchEditor({ outline, stored, isGone }: PatchEditorProps) {
         title: `${stored ? "Change" : "Create"} patch ${id}`,
         plan: () => ({
           steps: [step],
-          problems: lostSecrets(text).map(({ line, message }) => `Line ${line}: ${message}`),
+          problems: [
+            ...lostSecrets(text).map(({ line, message }) => `Line ${line}: ${message}`),
+            ...describeConflicts(
+              mergeEdits({ description: draft?.described ?? described }, { description }, {
+                description: described,
+              }),
+            ),
+          ],
           follow: [refOf(Cluster, cluster)],
         }),
         onApplied: discard,

@@ -2,6 +2,7 @@
 
 /** The dialog that adds a git source, or replaces its settings and credentials. @module */
 
+import { useState } from "react";
 import { GitSourceService } from "../../../proto/gen/batuta/git_source_pb.ts";
 import { ServiceAccountStatus } from "../../../resources/auth/accounts.ts";
 import type { Api } from "../../core/connection/api.ts";
@@ -21,11 +22,12 @@ import {
   type Fields,
   fieldsOf,
   isSsh,
+  mergedRequestOf,
   requestOf,
   type SourceRequest,
   urlErrorOf,
 } from "./source_fields.ts";
-import type { Source } from "./source_state.ts";
+import { type Source, sourceOf } from "./source_state.ts";
 
 function planOf(request: SourceRequest): Plan {
   const add = async (api: Api) => {
@@ -49,11 +51,26 @@ function planOf(request: SourceRequest): Plan {
   };
 }
 
+async function planEdit(
+  api: Api,
+  name: string,
+  opened: Fields,
+  edited: Fields,
+  hasAccounts: boolean,
+): Promise<Plan> {
+  const { sources } = await api.client(GitSourceService).list({});
+  const current = sources.map(sourceOf).find((each) => each.name === name);
+  if (!current) return { steps: [], problems: [`${name} was deleted by another user`] };
+  const { request, problems } = mergedRequestOf(opened, edited, current, hasAccounts);
+  return { ...planOf(request), problems };
+}
+
 function CredentialFields({ fields, bind }: { fields: Fields; bind: Bind<Fields> }) {
   return isSsh(fields)
     ? (
       <TextArea
         label="SSH private key"
+        isSecret
         {...bind("sshPrivateKey")}
         hint="A deploy key without a passphrase. It cannot be read back."
       />
@@ -94,14 +111,16 @@ export function SourceDialog({ source, onClose, onDone }: SourceDialogProps) {
   const propose = usePropose();
   const hasAccounts = usePermissions().identity !== "anonymous";
   const accounts = useResources(ServiceAccountStatus).value ?? [];
-  const [fields, bind] = useFields(() => fieldsOf(source, hasAccounts));
+  const [opened] = useState(() => fieldsOf(source, hasAccounts));
+  const [fields, bind] = useFields(opened);
   const { error } = parseDurationField(fields.interval);
-  const request = requestOf(fields, source);
+  const request = requestOf(fields, source, opened);
   const preview = () =>
     propose({
       title: `${source ? "Change" : "Add"} git source ${request.name}`,
       verb: source ? "Apply" : "Add",
-      plan: () => planOf(request),
+      plan: (api) =>
+        source ? planEdit(api, source.name, opened, fields, hasAccounts) : planOf(request),
       onDone: () => onDone(request.name),
     });
   return (
@@ -142,7 +161,7 @@ export function SourceDialog({ source, onClose, onDone }: SourceDialogProps) {
           />
           <Select label="Newer versions" options={STRATEGIES} {...bind("strategy")} />
         </div>
-        {source && (canKeepCredentials(fields, source)
+        {source && (canKeepCredentials(fields, opened)
           ? (
             <Checkbox
               label="Keep the stored credentials"

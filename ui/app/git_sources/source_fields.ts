@@ -8,6 +8,7 @@ import { patternsOf } from "../../../resources/git_sources/git_source.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { formatDurationField, parseDurationField } from "../cluster/duration_field.ts";
 import type { Source } from "./source_state.ts";
+import { describeConflicts, mergeEdits } from "../../core/preview/merge.ts";
 
 /** The form for a source, or for a new one. A server without accounts refuses any account. */
 export function fieldsOf(source: Source | undefined, hasAccounts: boolean) {
@@ -43,20 +44,27 @@ export function urlErrorOf({ url }: Fields): string | false {
     "Remove the credentials from the URL, and enter them below";
 }
 
+type Destination = Pick<Fields, "url" | "ca">;
+
 /** The server keeps credentials only for the same URL and CA. */
-export function canKeepCredentials({ url, ca }: Fields, source: Source | undefined): boolean {
-  return source?.settings.url === url.trim() && source.settings.ca.trim() === ca.trim();
+export function canKeepCredentials({ url, ca }: Fields, stored: Destination | undefined): boolean {
+  return stored?.url.trim() === url.trim() && stored.ca.trim() === ca.trim();
 }
 
 /** Leaves out the credentials that the form hides. */
-export function requestOf(fields: Fields, source: Source | undefined) {
+export function requestOf(
+  fields: Fields,
+  source: Source | undefined,
+  stored: Destination | undefined = source?.settings,
+) {
   const { name, url, ref, path, account, allowDestructive, webhook } = fields;
   const intervalSeconds = Math.min(
     Math.ceil(parseDurationField(fields.interval).ms / 1000),
     2 ** 31,
   );
   const [hostKeys, ca] = isSsh(fields) ? [fields.hostKeys.trim(), ""] : ["", fields.ca.trim()];
-  const keepCredentials = fields.keepCredentials && canKeepCredentials(fields, source);
+  const keepCredentials = fields.keepCredentials && source !== undefined &&
+    canKeepCredentials(fields, stored);
   const login = keepCredentials
     ? {}
     : isSsh(fields)
@@ -85,6 +93,22 @@ export function requestOf(fields: Fields, source: Source | undefined) {
 
 /** The request that adds or replaces a source. */
 export type SourceRequest = ReturnType<typeof requestOf>;
+
+/** The request that makes the user's edits to the present settings of a source. */
+export function mergedRequestOf(
+  opened: Fields,
+  edited: Fields,
+  source: Source,
+  hasAccounts: boolean,
+) {
+  const merged = mergeEdits(opened, edited, fieldsOf(source, hasAccounts));
+  const request = requestOf(merged.value, source);
+  // Credentials go only to the server that the user has typed them for.
+  const isMisdirected = Object.values(request.credentials).some(Boolean) &&
+    !canKeepCredentials(merged.value, edited);
+  const conflicts = new Set([...merged.conflicts, ...isMisdirected ? ["url"] : []]);
+  return { request, problems: describeConflicts({ conflicts: [...conflicts] }) };
+}
 
 /** The equivalent command, with file names in place of credentials. */
 export function commandOf({ name, settings, credentials, ...flags }: SourceRequest): string {

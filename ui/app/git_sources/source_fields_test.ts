@@ -6,7 +6,7 @@ import {
   GitSourceInfoSchema,
   GitUpgradeSettingsSchema,
 } from "../../../proto/gen/batuta/git_source_pb.ts";
-import { commandOf, fieldsOf, requestOf, urlErrorOf } from "./source_fields.ts";
+import { commandOf, fieldsOf, mergedRequestOf, requestOf, urlErrorOf } from "./source_fields.ts";
 import { sourceOf } from "./source_state.ts";
 
 const SETTINGS = {
@@ -42,4 +42,17 @@ Deno.test("a URL with credentials is refused", () => {
   const refused = [" HTTPS://token@example.org/a", "https://a:b@example.org", "ssh://a:b@c/d"];
   const accepted = ["https://example.org/a@b", "ssh://git@example.org:22/a", SETTINGS.url];
   deepStrictEqual([...refused, ...accepted].filter(isRefused), refused);
+});
+
+Deno.test("typed credentials do not go to a URL that another user has set meanwhile", () => {
+  const at = (url: string) =>
+    sourceOf(create(GitSourceInfoSchema, { name: "a", settings: { url } }));
+  const opened = fieldsOf(at("https://one.example/a.git"), false);
+  const problemsOf = (edits: Partial<typeof opened>) =>
+    mergedRequestOf(opened, { ...opened, ...edits }, at("https://two.example/a.git"), false)
+      .problems.length;
+  deepStrictEqual([
+    problemsOf({ path: "b" }),
+    problemsOf({ keepCredentials: false, password: "token" }),
+  ], [0, 1]);
 });

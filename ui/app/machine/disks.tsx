@@ -3,12 +3,11 @@
 /** Lists the disks of a machine and lets the user select the install disk. @module */
 
 import { useState } from "react";
-import { formatSize } from "../../../lib/lang/size.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   MachineInstallDiskConfig,
   MachineInstallDiskStatus,
 } from "../../../resources/machine/installation.ts";
-import type { Api } from "../../core/connection/api.ts";
 import { useExisting } from "../../core/hooks/resources.ts";
 import { Badge } from "../../core/parts/badge.tsx";
 import type { Action } from "../../core/parts/button.tsx";
@@ -18,13 +17,14 @@ import { Form, Select, TextField } from "../../core/parts/form.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
 import { Text } from "../../core/parts/text.tsx";
 import { type Plan, usePropose } from "../../core/preview/proposal.ts";
-import { put, removal } from "../../core/preview/steps.ts";
+import { creation, removal, update } from "../../core/preview/steps.ts";
 import type { MachineProps } from "./machine_hooks.ts";
-import { describeContent } from "../../../resources/machine/disks.ts";
+import { describeContent, formatDiskSize } from "../../../resources/machine/disks.ts";
 
 /** Renders the disk table and the "Choose install disk" action. */
 export function MachineDisks({ machine: { metadata: { id }, spec } }: MachineProps) {
   const install = useExisting(MachineInstallDiskStatus, id).value?.spec;
+  const config = useExisting(MachineInstallDiskConfig, id);
   const [isChoosing, setChoosing] = useState(false);
   const disks = spec.hardware?.blockdevices ?? [];
   const isInstalled = disks.some(({ systemDisk }) => systemDisk);
@@ -40,7 +40,7 @@ export function MachineDisks({ machine: { metadata: { id }, spec } }: MachinePro
           ? <Badge tone="free">install disk</Badge>
           : install?.disks.find(({ devPath }) => devPath === linuxName)?.skipReason,
     },
-    { title: "Size", width: 90, cell: (disk) => formatSize(disk.size) },
+    { title: "Size", width: 90, cell: (disk) => formatDiskSize(disk.size) },
     { title: "Content", cell: (disk) => disk.systemDisk ? "Talos" : describeContent(disk.content) },
     {
       title: "Kind",
@@ -58,7 +58,7 @@ export function MachineDisks({ machine: { metadata: { id }, spec } }: MachinePro
   )
     .map(({ linuxName, size, model, content }) => ({
       value: linuxName,
-      label: `${linuxName}, ${formatSize(size)} ${model} (${describeContent(content)})`,
+      label: `${linuxName}, ${formatDiskSize(size)} ${model} (${describeContent(content)})`,
     }));
   const choose: Action = {
     label: "Choose install disk",
@@ -81,8 +81,9 @@ export function MachineDisks({ machine: { metadata: { id }, spec } }: MachinePro
           columns={columns}
         />
       )}
-      {isChoosing && (
+      {isChoosing && config.status !== "loading" && (
         <InstallDiskDialog
+          stored={config.value}
           id={id}
           offered={offered}
           onClose={() => setChoosing(false)}
@@ -95,30 +96,37 @@ export function MachineDisks({ machine: { metadata: { id }, spec } }: MachinePro
 const BY_SELECTOR = "selector";
 
 function InstallDiskDialog(
-  { id, offered, onClose }: {
+  { id, offered, onClose, ...props }: {
     id: string;
+    stored: Resource<typeof MachineInstallDiskConfig> | undefined;
     offered: readonly { value: string; label: string }[];
     onClose(): void;
   },
 ) {
   const propose = usePropose();
-  const stored = useExisting(MachineInstallDiskConfig, id).value?.spec;
-  const [disk = stored?.diskSelector ? BY_SELECTOR : stored?.disk ?? "", setDisk] = useState<
-    string
-  >();
-  const [diskSelector = stored?.diskSelector ?? "", setSelector] = useState<string>();
-  const plan = async (api: Api): Promise<Plan> => {
+  const [opened] = useState(props.stored);
+  const [disk, setDisk] = useState(
+    opened?.spec.diskSelector ? BY_SELECTOR : opened?.spec.disk ?? "",
+  );
+  const [diskSelector, setSelector] = useState(opened?.spec.diskSelector ?? "");
+  const plan = (): Plan => {
     const notes = [
       "Nothing is written to the install disk now. It is wiped when the machine is added to a cluster.",
       "A disk of no known format may still hold data, such as NTFS or a RAID member.",
     ];
     if (disk !== "") {
       const spec = disk === BY_SELECTOR ? { diskSelector } : { disk };
-      return { steps: [await put(api, MachineInstallDiskConfig, id, { spec })], notes };
+      return {
+        steps: [
+          opened
+            ? update(MachineInstallDiskConfig, opened, { spec })
+            : creation(MachineInstallDiskConfig, id, { spec }),
+        ],
+        notes,
+      };
     }
-    const chosen = await api.find(MachineInstallDiskConfig, id);
-    return chosen
-      ? { steps: [removal(MachineInstallDiskConfig, chosen)], notes }
+    return opened
+      ? { steps: [removal(MachineInstallDiskConfig, opened)], notes }
       : { steps: [], problems: ["The install disk is already selected automatically."] };
   };
   return (

@@ -28,7 +28,8 @@ import { useServiceLog } from "./service_log.ts";
 export const TAIL = 1_000;
 
 /** Renders the Logs tab. */
-export function MachineLogs({ machine: { metadata: { id }, spec } }: MachineProps) {
+export function MachineLogs({ machine }: MachineProps) {
+  const { metadata: { id }, spec } = machine;
   const [source, setSource] = useParam("log", "kernel");
   const services = useCopies(TalosService, id).value?.map(ownId) ?? [];
   const picker = (
@@ -42,7 +43,7 @@ export function MachineLogs({ machine: { metadata: { id }, spec } }: MachineProp
   );
   const kernel = useMachineLog(id, TAIL);
   const readable = useMemo(() => mapRemote(kernel, (lines) => lines.map(readableLine)), [kernel]);
-  const service = useServiceLog(id, source === "kernel" ? "" : source, TAIL);
+  const service = useServiceLog(machine, source === "kernel" ? "" : source, TAIL);
   return (
     <LogView
       of={source === "kernel" ? readable : service}

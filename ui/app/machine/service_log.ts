@@ -7,21 +7,26 @@
  * @module
  */
 
-import { useState } from "react";
-import { CodedError } from "../../../lib/base/errors.ts";
+import { useEffect, useState } from "react";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import { MachineService } from "../../../proto/gen/talos/machine_pb.ts";
 import { toMachine } from "../../core/connection/api.ts";
 import type { Remote } from "../../core/connection/remote.ts";
 import { useCall } from "../../core/hooks/call.ts";
-import { unwrapReply } from "./machine_hooks.ts";
+import { type MachineProps, unwrapReply } from "./machine_hooks.ts";
 
 /** The minimum time between renders, in case a service floods its log. */
 const DRAW_MS = 250;
 const MAX_LINE = 16_384;
 
-/** Returns the last lines of the log. Makes no call if `service` is empty. */
+const REOPEN_MS = 5_000;
+
+/**
+ * Returns the last lines of the log. Makes no call if `service` is empty. A stream that has ended,
+ * as at a reboot, is opened again while the machine is connected.
+ */
 export function useServiceLog(
-  machine: string,
+  { metadata: { id: machine }, spec: { connected } }: MachineProps["machine"],
   service: string,
   tailLines: number,
 ): Remote<readonly string[]> {
@@ -55,6 +60,12 @@ export function useServiceLog(
     }
     throw new CodedError("unavailable", "The machine closed the log stream");
   }, [machine, service]);
+  const isInterrupted = connected && stream.status === "failed" &&
+    codeOf(stream.error) === "unavailable";
+  useEffect(() => {
+    const timer = isInterrupted ? setTimeout(stream.retry, REOPEN_MS) : undefined;
+    return () => clearTimeout(timer);
+  }, [isInterrupted, stream]);
   const value = last?.service === service ? last.lines : undefined;
   return {
     ...stream,

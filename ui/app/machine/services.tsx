@@ -23,11 +23,15 @@ import { type Plan, usePropose } from "../../core/preview/proposal.ts";
 import { call } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { type MachineProps, ownId, unwrapReply, useCopies } from "./machine_hooks.ts";
+import { useMachine } from "../../core/hooks/fleet.ts";
 
 type Service = Resource<typeof TalosService>;
 
 /** Talos lets a client restart few of its services. */
 const RESTARTABLE = /^(kubelet|ext-.*)$/;
+
+/** A machine counts as connected for some time after it has stopped. */
+const GOING_DOWN = ["shutting down", "rebooting"];
 
 function stateOf({ spec: { running, healthy, unknown } }: Service) {
   if (!running) return <Badge tone="offline">not running</Badge>;
@@ -68,9 +72,15 @@ export function MachineServices({ machine: { metadata: { id }, spec } }: Machine
   useEffect(() => serviceList.retry(), [copies.value]);
   const lastOf = (service: Service) =>
     serviceList.value?.find((each) => each.id === ownId(service))?.events?.events.at(-1);
+  const stage = useMachine(id).value?.stage ?? "";
+  const absence = !spec.connected ? "not connected" : GOING_DOWN.includes(stage) && stage;
   const columns: Column<Service>[] = [
     { title: "Service", cell: ownId, sort: ownId, width: 96 },
-    { title: "State", cell: stateOf, width: 96 },
+    {
+      title: "State",
+      cell: (service) => absence ? <Badge tone="offline">unknown</Badge> : stateOf(service),
+      width: 96,
+    },
     {
       title: "Last event",
       isSpare: true,
@@ -115,9 +125,9 @@ export function MachineServices({ machine: { metadata: { id }, spec } }: Machine
   ];
   return (
     <>
-      {!spec.connected && (
-        <Notice tone="offline" title="The machine is not connected">
-          The list shows the last reported state of the machine's services.
+      {absence && (
+        <Notice tone="offline" title={`The machine is ${absence}`}>
+          The list shows the services that it reported last.
         </Notice>
       )}
       <Load

@@ -3,7 +3,6 @@
 /** The table in which the user gives machines their role and install disk. @module */
 
 import { useMemo, useState } from "react";
-import { formatSize } from "../../../lib/lang/size.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
@@ -28,7 +27,7 @@ import {
   withMachine,
   withMembers,
 } from "./cluster_draft.ts";
-import { describeContent } from "../../../resources/machine/disks.ts";
+import { describeContent, formatDiskSize } from "../../../resources/machine/disks.ts";
 
 interface RowProps extends DraftProps {
   readonly row: MachineRow;
@@ -84,7 +83,7 @@ function DiskChoice({ draft, onChange, row }: RowProps) {
     const device = machine?.hardware?.blockdevices.find(({ linuxName }) => linuxName === path);
     if (device === undefined) return path;
     const content = device.systemDisk ? "Talos" : describeContent(device.content);
-    return `${path}, ${formatSize(device.size)} ${device.model} (${content})`;
+    return `${path}, ${formatDiskSize(device.size)} ${device.model} (${content})`;
   };
   const { disk = "", diskSelector } = draft.machines.find(({ name }) => name === row.id)?.install ??
     {};

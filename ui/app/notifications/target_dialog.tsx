@@ -61,7 +61,7 @@ function planOf(values: Values, replace: boolean): Plan {
   const { from = "", to = "", username = "", plaintext = false } = type === "email" ? values : {};
   const delaySeconds = Math.min(Math.round(parseDuration(delay) ?? 0), 2 ** 31);
   const routing = { selector, severity, events, delaySeconds };
-  const settings = { type, ...routing, ca, chat, from, to: [to], username, plaintext };
+  const settings = { type, ...routing, ca, chat, from, to: to ? [to] : [], username, plaintext };
   const step = call(
     `${replace ? "Update" : "Add"} the ${formOf(type).label} target ${name}`,
     async (api) => {

@@ -14,8 +14,7 @@ import { windowOpening } from "../cluster/maintenance_proposals.ts";
 import { verbProposal } from "../cluster/verb_proposals.ts";
 
 /** The label of the confirm button. */
-function confirmLabelOf({ kind, operation }: Offer): string | undefined {
-  if (kind === "retry-patches") return "Retry";
+function confirmLabelOf({ operation }: Offer): string | undefined {
   return operation && operation.verb !== "resume" ? capitalize(operation.verb) : undefined;
 }
 

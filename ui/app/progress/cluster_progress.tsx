@@ -27,17 +27,28 @@ interface ProgressProps {
   readonly controlOf?: ControlOf;
   /** Shown by a dialog, after its change, while the cluster has no operation. */
   readonly otherwise?: ReactNode;
+  /** The IDs of the resources that the dialog's change has written; empty if the server chose them. */
+  readonly written?: readonly string[] | undefined;
+}
+
+/** Beside the result of another change, the Undo of an older patch would seem to undo that change. */
+function isOfOtherPatch({ kind, phase, changes }: Operation, written: readonly string[]): boolean {
+  if (kind !== "config" || changes.length === 0) return false;
+  return written.length === 0
+    ? phase === "watching"
+    : !changes.some(({ id }) => written.includes(id));
 }
 
 /** Renders a card for each operation. */
-export function ClusterProgress({ id, only, controlOf, otherwise }: ProgressProps) {
+export function ClusterProgress({ id, only, controlOf, otherwise, written }: ProgressProps) {
   const { navigate } = useHost();
   const progress = useProgress(id);
   if (progress.status === "failed") {
     return <Load of={progress} what="the progress">{() => null}</Load>;
   }
-  const { operations = [], blockers = [], otherFaults = [], secondsLeft = 0 } = progress.value ??
-    {};
+  const { blockers = [], otherFaults = [], secondsLeft = 0 } = progress.value ?? {};
+  const operations =
+    progress.value?.operations.filter((one) => !written || !isOfOtherPatch(one, written)) ?? [];
   if (otherwise !== undefined && operations.length === 0) {
     const isBehind = progress.status === "loading" || blockers[0]?.kind === Blocker.RECONCILE;
     return isBehind ? <Badge tone="changing">In progress</Badge> : <>{otherwise}</>;

@@ -41,8 +41,8 @@ const ICONS: Readonly<Record<string, IconName>> = {
   "undo": "history",
   "revert": "history",
   "abort-upgrade": "history",
-  "retry-patches": "refresh",
-  "retry-upgrade": "refresh",
+  "retry-patches": "play",
+  "retry-upgrade": "play",
 };
 
 interface CardProps {
@@ -136,9 +136,12 @@ function Summary({ operation, secondsLeft }: Pick<CardProps, "operation" | "seco
   const { summary, phase, startedMs, watchUntilMs } = operation;
   return (
     <div className="row dotted">
-      <strong className="rollout-summary">
-        <Text value={capitalize(summary)} />
-      </strong>
+      {/* The headline of a failure counts the machines. */}
+      {phase !== "failed" && phase !== "rolled-back" && (
+        <strong className="rollout-summary">
+          <Text value={capitalize(summary)} />
+        </strong>
+      )}
       {secondsLeft > 0 && <span>{aboutDuration(secondsLeft)} left</span>}
       {phase === "watching"
         ? (

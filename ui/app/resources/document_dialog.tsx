@@ -43,7 +43,10 @@ function read(text: string, { start, stored }: Editing) {
       ...(["namespace", "type", "id"] as const).filter((key) =>
         metadata?.[key] !== stored.metadata[key]
       ),
-      ...findReadOnlyChanges(start, text),
+      // A pasted file has none of the keys that the server sets.
+      ...new Set(findReadOnlyChanges(start, text)).intersection(
+        new Set(findReadOnlyChanges("", text)),
+      ),
     ];
     if (fixed.length > 0) {
       throw refusal(`${fixed.map((key) => `metadata.${key}`).join(", ")} cannot be edited`);

@@ -14,6 +14,7 @@ import { TALOS_CACHE_NAMESPACE } from "../../../resources/namespaces.ts";
 import { permissionsOf } from "../../../resources/permissions.ts";
 import type { RequiredRole } from "../../core/hooks/permissions.ts";
 import { shortType } from "../../core/text/type_name.ts";
+import { satisfies } from "../../../resources/auth/roles.ts";
 
 /** The types that the API serves to clients. */
 export const SERVED_TYPES: readonly ResourceType[] = CATALOGUE.filter(({ access }) =>
@@ -41,4 +42,12 @@ export function isWritable({ access }: ResourceType): boolean {
 export function needToWrite(type: ResourceType, cluster: string | undefined): RequiredRole {
   const { write: role, cluster: share } = permissionsOf(type);
   return cluster && share?.may === "write" ? { role, cluster } : role;
+}
+
+/** What the page shows in place of a secret. */
+export const MASK = "******";
+
+/** Whether a type's spec can hold credentials, which is why a Reader may not read it. */
+export function holdsSecrets(type: ResourceType): boolean {
+  return type.display.sensitive || !satisfies("Reader", permissionsOf(type).read);
 }

@@ -20,7 +20,7 @@ import { type Plan, usePropose } from "../../core/preview/proposal.ts";
 import { removal } from "../../core/preview/steps.ts";
 import { shortType } from "../../core/text/type_name.ts";
 import { DocumentDialog } from "./document_dialog.tsx";
-import { findType, needToWrite } from "./known_types.ts";
+import { findType, holdsSecrets, MASK, needToWrite } from "./known_types.ts";
 
 /** Renders the resource page. The parameters are the type and the ID. */
 export function ResourceScreen({ params: [name = "", id = ""] }: { params: readonly string[] }) {
@@ -30,13 +30,18 @@ export function ResourceScreen({ params: [name = "", id = ""] }: { params: reado
   const full = type?.type ?? name;
   const [namespace] = useParam("namespace", type?.namespace ?? "default");
   const [isEditing, setEditing] = useState(false);
+  const address = `${namespace}/${full}/${id}`;
+  const [revealed, reveal] = useState("");
+  const isMasked = type !== undefined && holdsSecrets(type) && revealed !== address;
   const remote = useLastKnown(
     mapRemote(useRawResources({ type: full, namespace }, { id }), (all) => all[0]),
-    `${namespace}/${full}/${id}`,
+    address,
   );
   const stored = remote.value;
   const list = path`/resources/${full}`;
-  const actions: Action[] = [];
+  const actions: Action[] = isMasked && stored
+    ? [{ label: "Reveal", run: () => reveal(address) }]
+    : [];
   if (type && stored && typeof type.access === "object") {
     const { owner, labels } = stored.metadata;
     const needs = needToWrite(
@@ -51,7 +56,13 @@ export function ResourceScreen({ params: [name = "", id = ""] }: { params: reado
       name: id,
     });
     actions.push(
-      { label: "Edit", key: "e", needs, disabled, run: () => setEditing(true) },
+      {
+        label: "Edit",
+        key: "e",
+        needs,
+        disabled: disabled || isMasked && "Reveal the resource first",
+        run: () => setEditing(true),
+      },
       { label: "Changes", run: () => navigate(path`/changes?q=${`${shortType(full)} ${id}`}`) },
       {
         label: "Delete",
@@ -89,7 +100,11 @@ export function ResourceScreen({ params: [name = "", id = ""] }: { params: reado
       >
         {(value) => (
           <div className="whole">
-            <Code yaml label="Document" text={yamlDocument(value)} />
+            <Code
+              yaml
+              label="Document"
+              text={yamlDocument(isMasked ? { ...value, yamlSpec: `"${MASK}"\n` } : value)}
+            />
           </div>
         )}
       </Load>

@@ -27,7 +27,7 @@ import { ctl } from "../../core/text/safe.ts";
 import { shortType } from "../../core/text/type_name.ts";
 import { capitalize, count, formatNumber } from "../../core/text/format.ts";
 import { DocumentDialog } from "./document_dialog.tsx";
-import { findType, isWritable } from "./known_types.ts";
+import { findType, holdsSecrets, isWritable, MASK } from "./known_types.ts";
 
 /** The initial limit, because resources are large. A label filter finds the others. */
 const FIRST = 1_000;
@@ -39,7 +39,8 @@ function tableOf(type: ResourceType, idOf: (row: Undecoded) => string): Column<U
   const own = columnsOf({ type: type.type, ...type.display }).map(({ name, text }) => {
     const cell = (row: Undecoded): string => {
       if (!specs.has(row)) specs.set(row, specOf(row));
-      return text(specs.get(row), row.metadata);
+      const value = text(specs.get(row), row.metadata);
+      return value && holdsSecrets(type) && /token|password|secret|args/i.test(name) ? MASK : value;
     };
     return {
       title: capitalize(name),

@@ -33,7 +33,7 @@ function Status({ spec: { phase, code, message, settings } }: { spec: StagedUpgr
     return (
       <Notice tone="attention" title={title}>
         {settings?.change
-          ? `No further machine gets the change. Revert ${
+          ? `No further machine gets the change. Undo ${
             settings.change.gitSource ? "the commit" : "it"
           }, or fix the cause and resume.`
           : "No further step starts. Fix or skip the failed clusters, and then resume."}{" "}

@@ -144,7 +144,7 @@ export function upgradeStart(given: Start, onDone: (name: string) => void): Prop
   };
   const { reverts } = request.settings.change ?? {};
   return {
-    title: reverts ? `Revert staged upgrade ${reverts}` : "Start a staged upgrade",
+    title: reverts ? `Undo staged upgrade ${reverts}` : "Start a staged upgrade",
     verb: reverts ? "Undo" : "Start",
     plan: (api) =>
       plan(api).catch((error) => {

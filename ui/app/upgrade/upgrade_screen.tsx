@@ -152,6 +152,11 @@ function Versions({ cluster, wanted, setTalos, setKubernetes }: VersionsProps) {
     ...talos !== spec.talosVersion && { talos },
     ...kubernetes !== spec.kubernetesVersion && { kubernetes },
   };
+  // The page follows the cluster again, or an undo would turn these versions back into a plan.
+  const onApplied = (): void => {
+    setTalos(spec.talosVersion);
+    setKubernetes(spec.kubernetesVersion);
+  };
   const word = useProgress(id).value?.upgrade?.isDone === false ? "target" : "current";
   const optionsOf = (present: string, ...others: string[]) =>
     [...new Set([present, ...others])].sort((a, b) => compareVersions(b, a)).map((value) => ({
@@ -174,7 +179,7 @@ function Versions({ cluster, wanted, setTalos, setKubernetes }: VersionsProps) {
         needs={clusterOperatorRole(id)}
         disabled={Object.keys(request).length === 0 && "Choose another version"}
         onSubmit={() =>
-          propose({ ...upgradeProposal(`Upgrade ${id}`, id, request), verb: "Start" })}
+          propose({ ...upgradeProposal(`Upgrade ${id}`, id, request), verb: "Start", onApplied })}
       >
         <div className="fields">
           <Select
@@ -205,11 +210,12 @@ function Machines(
     wanted.kubernetesVersion,
   ]);
   const done = rows.filter(({ tone }) => tone === "running").length;
+  const skipped = rows.filter(({ word }) => word === "skipped").length;
   return (
     <Card
       title={isPlan ? "Plan" : "Machines"}
       summary={isPlan
-        ? `${count(rows.length - done, "machine")} to upgrade, control planes first`
+        ? `${count(rows.length - done - skipped, "machine")} to upgrade, control planes first`
         : `${done} of ${count(rows.length, "machine")} up to date`}
       flush={rows.length > 0}
     >

@@ -44,7 +44,8 @@ export function stateWord(state: MachineState): string {
 export function statusWordOf(row: MachineRow): string {
   const { state, stage, cordon, isRebootRequested } = row;
   if (row.isOutOfService && state === "changing") {
-    return cordon === "drained" || !row.isConnected ? "out of service" : cordon;
+    // Its reason says that it is out of service, also while it reboots or is off.
+    return stage === "drained" ? "out of service" : stage;
   }
   const request = cordon || isRebootRequested && "reboot pending";
   // A machine that is disconnected counts as changing only during a planned reboot.

@@ -8,7 +8,6 @@
  */
 
 import { useMemo, useState } from "react";
-import { formatSize } from "../../../lib/lang/size.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_WORKER_ROLE } from "../../../resources/labels.ts";
@@ -24,7 +23,7 @@ import { Link } from "../parts/text.tsx";
 import type { Proposal } from "../preview/proposal.ts";
 import { type Choices, planCalls, type Verb } from "./call_plan.ts";
 import { parseLabels, planJoin, planLabels } from "./write_plans.ts";
-import { describeContent } from "../../../resources/machine/disks.ts";
+import { describeContent, formatDiskSize } from "../../../resources/machine/disks.ts";
 
 interface FormProps {
   rows: readonly MachineRow[];
@@ -210,7 +209,11 @@ export function DisksForm({ rows, onPlan }: FormProps) {
             <Checkbox
               key={linuxName}
               label={linuxName}
-              hint={[formatSize(size), model, systemDisk ? "system disk" : describeContent(content)]
+              hint={[
+                formatDiskSize(size),
+                model,
+                systemDisk ? "system disk" : describeContent(content),
+              ]
                 .filter(Boolean).join(" · ")}
               {...tick(linuxName)}
             />

@@ -19,6 +19,8 @@ import { count, formatList } from "../text/format.ts";
 import { type Choices, findOverride, planCalls, type Verb } from "./call_plan.ts";
 import { DisksForm, JoinForm, LabelForm, OutOfServiceForm, ReplaceForm } from "./forms.tsx";
 import { planRemoval } from "./write_plans.ts";
+import { Badge } from "../parts/badge.tsx";
+import { OVERRIDE_LABELS } from "../preview/button_names.ts";
 
 /** The button label of a machine action. */
 export type MachineActionName = Verb | "Label" | "Add to cluster" | "Remove from server";
@@ -57,7 +59,9 @@ export function StartMachineAction(
         const clusters = new Set(rows.map(({ cluster }) => cluster));
         const [cluster] = clusters;
         const isRollout = actionName === "Reboot" && clusters.size === 1 && cluster;
-        const table = ids.size > 0 && <Progress ids={ids} />;
+        const table = ids.size > 0 && (
+          <Progress ids={ids} isShutdown={actionName === "Shut down"} />
+        );
         return {
           ...plan,
           follow: [],
@@ -72,7 +76,7 @@ export function StartMachineAction(
       const detail = flag && (
         <Button
           kind="danger"
-          label={`Preview with --${flag}`}
+          label={OVERRIDE_LABELS[flag]}
           run={() => previewCalls(verb, { ...choices, [flag]: true })}
         />
       );
@@ -111,14 +115,23 @@ const COLUMNS: readonly Column<MachineRow>[] = [
   { title: "Reason", grow: 3, cell: (row) => <LongText value={reasonOf(row)} /> },
 ];
 
-function Progress({ ids }: { ids: ReadonlySet<string> }) {
+function Progress({ ids, isShutdown }: { ids: ReadonlySet<string>; isShutdown: boolean }) {
   const rows = useFleet().value?.filter(({ id }) => ids.has(id)) ?? [];
+  // A machine in maintenance mode reports no stage while it shuts down.
+  const running = isShutdown ? rows.filter(({ isConnected }) => isConnected) : [];
   return (
-    <Table
-      label="Current state of the machines"
-      rows={rows}
-      idOf={({ id }) => id}
-      columns={COLUMNS}
-    />
+    <>
+      {running.length > 0 && (
+        <Badge tone="changing">
+          {`Waiting for ${count(running.length, "machine")} to disconnect`}
+        </Badge>
+      )}
+      <Table
+        label="Current state of the machines"
+        rows={rows}
+        idOf={({ id }) => id}
+        columns={COLUMNS}
+      />
+    </>
   );
 }

@@ -105,7 +105,7 @@ export function Table<R>(props: TableProps<R>) {
       aria-multiselectable={selected && true}
       aria-activedescendant={drawn[cursor.at - first] === undefined
         ? undefined
-        : prefix + cursor.at}
+        : `${prefix}_${cursor.at}`}
       style={tracksOf(columns, selected !== undefined)}
       onScroll={(event) => setTop(Math.floor(event.currentTarget.scrollTop / rowPx))}
       onKeyDown={cursor.onKeyDown}
@@ -130,7 +130,7 @@ export function Table<R>(props: TableProps<R>) {
             <div
               key={isRecycled ? firstKey + offset : id}
               role="row"
-              id={prefix + at}
+              id={`${prefix}_${at}`}
               aria-rowindex={at + 2}
               aria-selected={selected?.has(id)}
               className={at === cursor.at ? "current" : undefined}

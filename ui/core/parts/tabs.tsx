@@ -19,7 +19,8 @@ export interface Tab {
 /** Renders the tab bar and the open tab. */
 export function Tabs({ tabs }: { tabs: readonly Tab[] }) {
   const [id, open] = useParam("tab", tabs[0]?.id);
-  const prefix = useId();
+  // Without a separator, tab 1 of "P0-1" would have the ID of field "P0-11".
+  const prefix = `${useId()}_`;
   const at = Math.max(0, tabs.findIndex((tab) => tab.id === id));
   const go = (to: number): void => open(tabs.at(to % tabs.length)?.id ?? "");
   useKeys(Object.fromEntries(tabs.flatMap(({ key, id }) => key ? [[key, () => open(id)]] : [])));

@@ -21,6 +21,7 @@ import { encodeYamlSpec } from "../../../resources/yaml_spec.ts";
 import { ctl, shellWord, visible } from "../text/safe.ts";
 import type { Plan } from "./proposal.ts";
 import { isWrite, type Step, type Write } from "./steps.ts";
+import { printTime } from "../../../resources/maintenance/pause.ts";
 
 /** Returns the user-editable fields of a resource as YAML, or "" for no resource. */
 function documentOf(
@@ -48,6 +49,14 @@ export function dataOf(resource: Resource<ResourceType> | undefined): string {
   return spec && "data" in spec && typeof spec.data === "string" ? spec.data : "";
 }
 
+/** Adds the date to each timestamp of a document or a diff, which YAML has only in seconds. */
+export function withTimes(text: string): string {
+  return text.replace(
+    /^[-+ ] *seconds: (\d{10})(?=\n[-+ ] *(?:nanos|seconds): )/gm,
+    (line, seconds) => `${line} # ${printTime(Number(seconds) * 1000)}`,
+  );
+}
+
 /**
  * Returns YAML for display. Expands multi-line data that YAML would quote as one line because of
  * trailing spaces.
@@ -57,7 +66,7 @@ export function readableOf(
   resource: Resource<ResourceType> | undefined,
 ): string {
   const lines = dataOf(resource).replace(/\n$/, "").split("\n");
-  return documentOf(type, resource).replace(
+  return withTimes(documentOf(type, resource)).replace(
     /^ {4}data: ".*"$/m,
     (quoted) => lines.length > 1 ? ["    data: |", ...lines].join("\n        ") : quoted,
   );

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, notStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { readDocuments } from "../../../resources/text/document.ts";
 import { awkwardText, forSeeds } from "../fleet/testing.ts";
 import { visible } from "../text/safe.ts";
 import { commandOf, contentOf, findSecretPlaceholders, readableOf, toWire } from "./documents.ts";
 import { creation, type Write } from "./steps.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 
 Deno.test("commandOf() passes ctl the same resources as the page, also through the clipboard", async () => {
   const writes: Write[] = [];
@@ -69,4 +70,11 @@ Deno.test("findSecretPlaceholders() finds values copied from a redacted configur
     findSecretPlaceholders(patch("# ******\n# key: '******'\nbanner: '*********'")),
     [],
   );
+});
+
+Deno.test("readableOf() gives the date of a timestamp", () => {
+  const { after } = creation(ClusterMaintenance, "one", {
+    spec: { openUntil: { seconds: 1799100218n } },
+  });
+  match(readableOf(ClusterMaintenance, after), /seconds: 1799100218 # 2027-01-04T22:03:38Z/);
 });

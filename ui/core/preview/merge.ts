@@ -45,8 +45,8 @@ export function mergeEdits<T>(opened: T, edited: T, current: T): Merged<T> {
 }
 
 /** The problems of a plan that cannot offer to overwrite the other change. */
-export function describeConflicts({ conflicts }: Merged<unknown>): string[] {
+export function describeConflicts({ conflicts }: Pick<Merged<unknown>, "conflicts">): string[] {
   return conflicts.map((field) =>
-    `Another user changed "${field}" while you were editing. Close the form and open it again.`
+    `Another user changed "${field}" while you were editing. Discard your changes, and edit again.`
   );
 }

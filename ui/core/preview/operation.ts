@@ -69,7 +69,7 @@ export async function operationPlan(
 
 /** Plans the revert of a change from the history. */
 export async function revertPlan(api: Api, change: bigint): Promise<Plan> {
-  const plan = await operationPlan(api, `Revert change ${change}`, {
+  const plan = await operationPlan(api, `Undo change ${change}`, {
     case: "revert",
     value: { change },
   });

@@ -56,6 +56,7 @@ export function OutcomeView(
   const refs = [...new Map(follow.map((ref) => [`${ref.type}/${ref.id}`, ref])).values()];
   const Progress = useContext(ProgressContext);
   const cluster = findCluster(follow);
+  const written = made.flatMap(({ step }) => isWrite(step) ? step.id : []);
   // The write has succeeded, but its effect can still fail.
   const isFollowed = made.length > 0 && Boolean(plan.progress || refs.length > 0);
   const why = refs.length > 0 && <Why refs={refs} mayGo={removes} isBrief />;
@@ -86,7 +87,7 @@ export function OutcomeView(
         <section className="stack tight" aria-label="Progress">
           <h3>Progress</h3>
           {plan.progress}
-          {Progress && cluster ? <Progress id={cluster} otherwise={why} /> : why}
+          {Progress && cluster ? <Progress id={cluster} otherwise={why} written={written} /> : why}
           <p className="muted">
             The operation continues in the background if you close this dialog.
           </p>

@@ -42,7 +42,8 @@ function useStages(proposal: Proposal) {
     const { signal } = running.current = new AbortController();
     setStage(agreed ? { name: "applying", forecast: agreed, tried: 0 } : { name: "asking" });
     try {
-      const forecast = await computePreview(api, await proposal.plan(api));
+      const forecast = proposal.isPause && agreed ||
+        await computePreview(api, await proposal.plan(api));
       if (agreed === undefined || !isSamePreview(agreed, forecast)) {
         return setStage({ name: "shown", forecast, isRenewed: agreed !== undefined });
       }
@@ -81,7 +82,7 @@ export function PreviewPanel({ proposal, onClose }: { proposal: Proposal; onClos
     onClose();
     if (isMade) proposal.onDone?.();
   };
-  // A button of the progress view, such as Revert, opens its preview in place of this dialog.
+  // A button of the progress view, such as Undo, opens its preview in place of this dialog.
   const proposeNext = (next: Proposal): void => {
     close();
     propose(next);

@@ -9,9 +9,9 @@
 import { useMemo, useState } from "react";
 import { writtenMs } from "../../../lib/cosi/resource.ts";
 import { HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
-import { type Effect, Reboot } from "../../../proto/gen/batuta/preview_pb.ts";
+import type { Effect } from "../../../proto/gen/batuta/preview_pb.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
-import { unacknowledgedOf, verdictWordOf } from "../../../resources/risk/risk.ts";
+import { unacknowledgedOf } from "../../../resources/risk/risk.ts";
 import { useCall } from "../hooks/call.ts";
 import { useHostName } from "../hooks/fleet.ts";
 import { useNamesIn } from "../hooks/host_names.ts";
@@ -20,8 +20,8 @@ import { Button } from "../parts/button.tsx";
 import { Conflict, Diff } from "../parts/diff.tsx";
 import { Code, Text, Time } from "../parts/text.tsx";
 import { count, formatNumber } from "../text/format.ts";
-import { describeAction, describeOtherDisks } from "./action_text.ts";
-import { commandOf, dataOf, masked, readableOf } from "./documents.ts";
+import { describePreview } from "./action_text.ts";
+import { commandOf, dataOf, masked, readableOf, withTimes } from "./documents.ts";
 import { type PreviewResult, weightOf, type WriteConflict } from "./preview_result.ts";
 import type { Plan } from "./proposal.ts";
 import { isWrite, titleOf, type Write } from "./steps.ts";
@@ -69,17 +69,14 @@ export function PreviewView({ forecast }: { forecast: PreviewResult }) {
     const { plan, problems, clashes, actions, effects, risks, isComplete } = forecast;
     const { steps, skipped = [], notes = [], command = commandOf(steps) } = plan;
     const weight = weightOf(forecast);
-    const said = (isWarning: boolean): string[] =>
-      actions.filter((one) => one.isWarning === isWarning).map((one) =>
-        masked(plan, describeAction(one))
-      );
+    const said = describePreview(forecast);
     const isQuiet = notes.length + actions.length + effects.length === 0 && !plan.detail && !weight;
     return (
       <>
         {problems.length > 0 && (
           <div role="alert">
             <Notice tone="attention" title="The server would refuse this change">
-              <MessageList of={problems.map((text) => masked(plan, text))} />
+              <MessageList of={said.refusals} />
             </Notice>
           </div>
         )}
@@ -89,20 +86,14 @@ export function PreviewView({ forecast }: { forecast: PreviewResult }) {
               tone={unacknowledgedOf(forecast).length > 0 ? "attention" : "changing"}
               title="The change could strand machines or destroy data"
             >
-              <MessageList
-                of={risks.map(({ id, message, advice, verdict, isExisting }) =>
-                  `Risk ${id} (${verdictWordOf(verdict)}${
-                    isExisting ? ", from an earlier change" : ""
-                  }): ${message}; ${advice}.`
-                )}
-              />
+              <MessageList of={said.risks} />
             </Notice>
           </div>
         )}
         {clashes.slice(0, FIRST_ITEMS).map((clash, at) => <ConflictNotice key={at} {...clash} />)}
         {skipped.length > 0 && (
           <Notice tone="changing" title={`${formatNumber(skipped.length)} skipped`}>
-            <MessageList of={skipped} />
+            <MessageList of={said.skipped} />
           </Notice>
         )}
         <div className="split forecast">
@@ -115,14 +106,20 @@ export function PreviewView({ forecast }: { forecast: PreviewResult }) {
                 </Badge>
               )}
             </div>
-            {said(true).length > 0 && (
+            {said.warnings.length > 0 && (
               <Notice tone="changing">
-                <MessageList of={said(true)} />
+                <MessageList of={said.warnings} />
               </Notice>
             )}
-            <MessageList of={[...said(false), ...notes]} />
-            <MessageList of={describeOtherDisks(actions, forecast.installDisks)} />
-            {effects.map((effect, at) => <Configured key={at} effect={effect} isOpen={at < 3} />)}
+            <MessageList of={said.effects} />
+            {effects.map((effect, at) => (
+              <Configured
+                key={at}
+                title={said.configurations[at] ?? ""}
+                effect={effect}
+                isOpen={at < 3}
+              />
+            ))}
             {plan.detail}
             {!isComplete && (
               <p className="muted">The preview timed out, so this list is incomplete.</p>
@@ -200,7 +197,7 @@ function Parts({ of }: { of: readonly { text: string; diff: string }[] }) {
               <summary>
                 <Text value={text} />
               </summary>
-              <Diff unified={diff} />
+              <Diff unified={withTimes(diff)} />
             </details>
           )}
         </li>
@@ -216,16 +213,12 @@ function NodeTitle({ step }: { step: Write }) {
   return <Text value={titleOf(name ? { ...step, name } : step)} />;
 }
 
-function Configured({ effect, isOpen }: { effect: Effect; isOpen: boolean }) {
-  const how = {
-    [Reboot.YES]: "with a reboot",
-    [Reboot.NO]: "without a reboot",
-    [Reboot.UNKNOWN]: "possibly with a reboot",
-  }[effect.reboot];
+function Configured({ title, effect, isOpen }: { title: string; effect: Effect; isOpen: boolean }) {
+  const named = useNamesIn([title]);
   return (
     <details open={isOpen}>
       <summary>
-        {effect.count > 1 ? "Same on" : "On"} {count(effect.count, "machine")}, {how}
+        <Text value={named(title)} />
       </summary>
       <Diff unified={effect.diff} label="Configuration diff" />
       <p className="muted">

@@ -54,14 +54,21 @@ export interface Proposal {
   readonly verb?: string | undefined;
   /** Builds the plan. Runs again before applying, to check that the preview is still valid. */
   plan(api: Api): Plan | Promise<Plan>;
+  /** It only stops changes, so it is applied although its preview is outdated. */
+  readonly isPause?: boolean | undefined;
   /** Called when all steps have been applied. */
   readonly onApplied?: (() => void) | undefined;
   /** Called when the dialog is closed after all steps were applied. */
   readonly onDone?: (() => void) | undefined;
 }
 
-/** Shows the operations of a cluster, or `otherwise` while it has none. */
-export type ProgressView = (props: { id: string; otherwise: ReactNode }) => ReactNode;
+/**
+ * Shows the operations of a cluster, or `otherwise` while it has none. With `written`, the IDs of
+ * the resources that a change has written, it leaves out the rollouts of other patches.
+ */
+export type ProgressView = (
+  props: { id: string; otherwise: ReactNode; written?: readonly string[] | undefined },
+) => ReactNode;
 
 /** Provided by `Root`, if the host application has such a view. */
 export const ProgressContext = createContext<ProgressView | undefined>(undefined);

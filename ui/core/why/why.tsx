@@ -118,7 +118,7 @@ interface ProblemProps {
   readonly obstacle: Obstacle;
   /** Names the step or the clusters that it stops. */
   readonly context?: string | undefined;
-  /** The consequence of the problem, which comes first. */
+  /** The consequence of the problem, which comes first. Its card shows the state. */
   readonly headline?: string;
   /** The headline has the reason too. */
   readonly isInHeadline?: boolean;
@@ -140,7 +140,7 @@ export function Problem({ obstacle, context, headline, isInHeadline, remedies }:
       </strong>
       {headline !== undefined && !isInHeadline && <Text lines value={cause} />}
       <div className="row dotted muted">
-        <SeverityBadge severity={severity} />
+        {headline === undefined && <SeverityBadge severity={severity} />}
         {code && <ReasonCode code={code} />}
         {total > 1 && <span>{count(total, machine ? "machine" : "resource")}</span>}
         {machine && total === 1 && (

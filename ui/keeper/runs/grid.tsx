@@ -69,7 +69,7 @@ function inSight(start: number, size: number, itemPx: number, total: number, cur
 }
 
 export function RunGrid({ rows, columns, isDry, open, onOpen }: GridProps) {
-  const [box, prefix] = [useRef<HTMLDivElement>(null), useId()];
+  const [box, prefix] = [useRef<HTMLDivElement>(null), `${useId()}_`];
   const { width, height } = useSize(box);
   const { hostPx, columnPx, headPx, isLabeled } = layOut(width, columns.length);
   const [scroll, setScroll] = useState({ top: 0, left: 0 });
