@@ -70,4 +70,8 @@ export async function assertAccessible(page: Page): Promise<void> {
     .then(({ violations }) => violations.flatMap(({ id, nodes }) => nodes.slice(0, 3).map((node) =>
       id + ": " + node.html.slice(0, 160) + " " + node.failureSummary)))`);
   deepStrictEqual(found, []);
+  const ids: string[] = await page.evaluate(
+    `[...document.querySelectorAll("[id]")].map(({ id }) => id)`,
+  );
+  deepStrictEqual(ids.filter((id, at) => ids.indexOf(id) !== at), [], "IDs are unique");
 }

@@ -106,7 +106,7 @@ uiTest("machines join, are managed, and are removed", {}, async (ui, t) => {
     await putResource(ui.state, ClusterMaintenance, { id: "one", spec: { pause: {} } });
     const before = [worker.bootId, third.bootId];
     await choose(page, "Reboot", [worker, third]);
-    await button(page, "Preview with --now").click();
+    await button(page, "Preview without waiting").click();
     await apply(page, "Reboot");
     await putResource(ui.state, ClusterMaintenance, { id: "one", spec: {} });
     await ui.until(

@@ -43,6 +43,7 @@ import type { Ports } from "./ports.ts";
 import { bootIdService, machineAccess } from "./machine_access.ts";
 import type { Network } from "./network.ts";
 import { withRecording } from "../../../server/changes/history/recording.ts";
+import { createPreviewService } from "../../../server/view/preview/service.ts";
 
 /** What clients can call. */
 export interface Api {
@@ -104,6 +105,7 @@ export function createApi(network: Network, ports: Ports, mayFail: () => void): 
       runtime,
     ) => [
       changeSetService,
+      createPreviewService({ ...parts, ...sources }, changeSets.preview),
       operations,
       bootIdService(network),
       ...createCliServices({ ...parts, changes, runtime, signal }),

@@ -95,6 +95,7 @@ uiTest("rollouts are followed and steered in the browser", {
       deepStrictEqual(await phasesIn(dialog), ["Rolled back", "Queued", "Queued"]);
       strictEqual(await dialog.locator(".notice.running, .badge.running").count(), 0);
       deepStrictEqual(having("max-podz"), []);
+      doesNotMatch(await dialog.innerText(), /burst/);
       await inspect(page, "rollback-dialog");
     });
     await statusOf("pods").getByText(/^rolled back on talos-/).waitFor();
@@ -102,19 +103,24 @@ uiTest("rollouts are followed and steered in the browser", {
 
     const reader = await ui.open("/ui/clusters/one", { role: "Reader" });
     await reader.getByText(/^A configuration change was rolled back/).waitFor();
-    ok(await button(reader, "Retry").isDisabled());
+    ok(await button(reader, "Resume this rollout").isDisabled());
     strictEqual(await button(reader, "Undo").count(), 0);
     doesNotMatch(await reader.locator("body").innerText(), /one-pods|operator@/);
     await reader.close();
 
     await page.getByRole("link", { name: "Show the rollout" }).click();
     await page.getByText(headline).waitFor();
+    await page.locator(".page-title").getByText("rolled back").waitFor();
+    doesNotMatch(
+      await region(page, "Rollout of patch pods").innerText(),
+      /revert|retry|action required|Rolling out|of 3 machines done/i,
+    );
     await inspect(page, "rollback");
-    await button(page, "Retry").click();
+    await button(page, "Resume this rollout").click();
     await preview(page).getByText("batuta ctl rollout resume one/config").waitFor();
     await Promise.all([
       ui.until("one machine gets the patch again", () => having("max-podz").length === 1),
-      confirmPreview(page, "Retry"),
+      confirmPreview(page),
     ]);
     await ui.until("it is rolled back again", () => having("max-podz").length === 0);
     await page.getByText(headline).waitFor();

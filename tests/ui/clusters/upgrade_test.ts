@@ -20,9 +20,9 @@ uiTest("a cluster is upgraded in the browser", { machines: 2, cluster: true }, a
   const talos = region(page, "Upgrading Talos to 1.13.9");
   const blocker = talos.getByRole("list", { name: "Blocker" });
   const untilFailed = async () => {
-    await blocker.getByText(/^Fix the cause/).waitFor();
+    await button(blocker, "Resume this rollout").waitFor();
     await talos.getByRole("listitem").getByText("Health check failed").first().waitFor();
-    await talos.getByText("1 of 2 machines upgraded").waitFor();
+    await blocker.getByText(/has failed on .*; 1 other machine has the change/).waitFor();
   };
   const versions = () => ui.fleet.machines.map((one) => one.view().version);
   const selectVersion = (name: string, version: string) =>
@@ -46,6 +46,7 @@ uiTest("a cluster is upgraded in the browser", { machines: 2, cluster: true }, a
     await blocker.getByText("the cluster is paused").first().waitFor();
     await act("Undo", "Undo");
     await page.getByText("is at Talos 1.12.11").waitFor();
+    await region(page, "Machines").waitFor();
     await act("Resume");
     deepStrictEqual(versions(), ["v1.12.11", "v1.12.11"]);
   });
@@ -68,7 +69,7 @@ uiTest("a cluster is upgraded in the browser", { machines: 2, cluster: true }, a
       "1.13.9",
     );
     worker.quirks.badImages = {};
-    await act("Retry");
+    await act("Resume this rollout");
     await page.getByText("2 of 2 machines up to date").waitFor();
     await talos.waitFor({ state: "detached" });
     deepStrictEqual(versions(), ["v1.13.9", "v1.13.9"]);

@@ -97,7 +97,7 @@ export async function drainSteps({ ui, page, cluster, t }: Fixture): Promise<voi
       ok(pods().length > 0);
       await setPause(ui, true);
       await choose(page, "Drain");
-      await button(page, "Preview with --now").click();
+      await button(page, "Preview without waiting").click();
       await preview(page).getByText("its pods are evicted").waitFor();
       await inspect(page, "drain-preview");
       await confirmPreview(page, "Drain");

@@ -40,7 +40,7 @@ export async function outOfServiceSteps({ ui, page, cluster, t }: Fixture): Prom
       "it is disconnected",
       () => peekResource(ui.state, Machine, worker.uuid)?.spec.connected === false,
     );
-    await badge("out of service").waitFor();
+    await badge("disconnected").waitFor();
     await page.getByText(/new <b>fan<\/b> \(admin@example.org, since 2/).waitFor();
     await inspect(page, "out-of-service");
     await go(page, "/clusters/one");
@@ -84,7 +84,7 @@ export async function outOfServiceSteps({ ui, page, cluster, t }: Fixture): Prom
     await timeline.getByText(/took \S+ out of service, with a shutdown: new <b>fan/).waitFor();
     await inspect(page, "machine-timeline");
     await go(page, "/clusters/one?tab=events");
-    await timeline.getByText(/returned \S+ to service/).first().waitFor();
+    await timeline.getByText(/the return of \S+ to service/).first().waitFor();
     await inspect(page, "cluster-events");
     await page.getByLabel("Kind").selectOption("drain");
     await timeline.getByText(/to service/).first().waitFor({ state: "detached" });

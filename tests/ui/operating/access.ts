@@ -154,7 +154,7 @@ export const ACCESS_STEPS: Steps = {
     await isOff("Assign a new UUID");
     await page.goto("/ui/changes");
     await rowWith(page, "MachineClasses").click();
-    await isOff("Revert");
+    await isOff("Undo");
     doesNotMatch(await page.getByRole("main").innerText(), /ConfigPatches|admin@/);
     await page.goto("/ui/access");
     await see(page, "You are not allowed to see accounts");

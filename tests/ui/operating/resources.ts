@@ -68,6 +68,9 @@ export const RESOURCE_STEPS: Steps = {
     await rowWith(page, "ConfigPatches").click();
     await page.getByLabel("Filter resources").fill(`${LABEL_CLUSTER}=one red`);
     await rowWith(page, "tint").click();
+    match(await block(page, "Document"), /spec: "\*{6}"\s*$/);
+    await press(page, "Reveal");
+    await see(page, "tint: red");
     const document = await block(page, "Document");
     await press(page, "Edit");
     await writeYaml(page, document.replace("id: tint", "id: other"));
@@ -81,12 +84,12 @@ export const RESOURCE_STEPS: Steps = {
     await rowWith(page, /admin@example.org.*updated/).click();
     match(await block(page, "Diff"), /-.*red.*\n\+.*blue/);
     await assertAccessible(page);
-    await press(page, "Revert");
+    await press(page, "Undo");
     match(await block(page, "Command"), /ctl rollout undo change\/\d+/);
     await see(page.getByRole("region", { name: "Requested changes" }), /\+.*tint: red/);
-    await confirmPreview(page, "Revert");
+    await confirmPreview(page, "Undo");
     await runsWith("red");
-    await press(page, "Revert");
+    await press(page, "Undo");
     await see(page, "The resource already has its previous content");
     await page.goto(`/ui/machines/${ui.ids[0]}?tab=configuration`);
     await see(page.getByRole("group", { name: "Last diff" }), /\+\s+tint: red/);
@@ -127,8 +130,8 @@ export const RESOURCE_STEPS: Steps = {
     const table = await saved(page, () => press(page, "Export CSV"));
     assertNoControlCharacters(table);
     ok(table.includes(`"'=1+1/?#${name.replaceAll('"', '""')}"`), table);
-    await press(page, "Revert");
-    await confirmPreview(page, "Revert");
+    await press(page, "Undo");
+    await confirmPreview(page, "Undo");
     deepStrictEqual({ ...peekResource(ui.state, MachineClass, id)?.metadata.labels }, labels);
     await openTab(page, "Audit log");
     await see(page.getByRole("grid", { name: "Audit log" }), name);

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Runs the previews of the web interface against the simulated server, without a browser. @module */
+
+import { fromBinary } from "@bufbuild/protobuf";
+import { nextTick } from "../../../lib/base/tick.ts";
+import {
+  type ClusterProgress,
+  ClusterProgressSchema,
+} from "../../../proto/gen/batuta/progress_pb.ts";
+import { ViewService } from "../../../proto/gen/batuta/view_pb.ts";
+import { withHostNames } from "../../../resources/machine/host_names.ts";
+import { type Api, createApi } from "../../../ui/core/connection/api.ts";
+import { beginFleet, type MachineRow } from "../../../ui/core/fleet/row.ts";
+import { describePreview } from "../../../ui/core/preview/action_text.ts";
+import { applyPreviewedPlan } from "../../../ui/core/preview/apply.ts";
+import {
+  computePreview,
+  type PreviewResult,
+  withAcknowledgements,
+} from "../../../ui/core/preview/preview_result.ts";
+import type { Proposal } from "../../../ui/core/preview/proposal.ts";
+import type { Fixture } from "../world/fixture.ts";
+import { CLUSTER } from "../world/world.ts";
+import { openLocalChannel } from "./local_channel.ts";
+
+/** Work that has not ended after this many turns of the event loop waits for the clock. */
+const TURNS = 30;
+
+/** Runs the page's code, and lets time pass while it waits. */
+export async function onPage<T>({ site }: Fixture, work: (api: Api) => Promise<T>): Promise<T> {
+  const { services } = await site.user.client.connect();
+  const channel = openLocalChannel(services, new AbortController().signal);
+  const result = work(createApi(async function* (path, request) {
+    const call = channel.rawStream(path);
+    await call.send(request);
+    using _ = { [Symbol.dispose]: () => call.cancel() };
+    yield* call.messages;
+  }));
+  let isOver = false;
+  Promise.allSettled([result]).then(() => isOver = true);
+  for (let turn = 1; !isOver; turn++) await (turn % TURNS === 0 ? site.step() : nextTick());
+  return await result;
+}
+
+/** The preview that the dialog shows. */
+export function previewOf(
+  fixture: Fixture,
+  { plan }: Pick<Proposal, "plan">,
+): Promise<PreviewResult> {
+  return onPage(fixture, async (api) => computePreview(api, await plan(api)));
+}
+
+/** The sentences of a preview, with host names. */
+export function sentencesOf({ world }: Fixture, preview: PreviewResult): string[] {
+  return Object.values(describePreview(preview)).flat()
+    .map((text) =>
+      withHostNames(text, (id) => world.machines.find((one) => one.id === id)?.hostname)
+    );
+}
+
+/** Confirms a preview, and acknowledges its risks. Throws unless every step is applied. */
+export async function confirm(fixture: Fixture, preview: PreviewResult): Promise<void> {
+  const { signal } = new AbortController();
+  const outcomes = await onPage(
+    fixture,
+    (api) => applyPreviewedPlan(api, withAcknowledgements(preview), signal, () => {}),
+  );
+  const failure = preview.problems[0] ?? outcomes.find(({ error }) => error)?.error;
+  fixture.site.expect(`the page applies its preview: ${failure}`, outcomes.length > 0 && !failure);
+}
+
+/** The rows of the table of machines. */
+export function readRows(fixture: Fixture): Promise<readonly MachineRow[]> {
+  return onPage(fixture, async (api) => {
+    const fleet = beginFleet();
+    for await (
+      const update of api.client(ViewService).watch({ what: { case: "fleet", value: {} } })
+    ) {
+      fleet.take(update.content);
+      if (update.content.case === "synced") break;
+    }
+    return fleet.value();
+  });
+}
+
+/** What the cards of the cluster's page show. */
+export function readProgress(fixture: Fixture): Promise<ClusterProgress> {
+  return onPage(fixture, async (api) => {
+    const what = { case: "progress", value: CLUSTER } as const;
+    for await (const { content } of api.client(ViewService).watch({ what })) {
+      if (content.case === "progress") return fromBinary(ClusterProgressSchema, content.value);
+    }
+    throw new Error("The server has sent no progress");
+  });
+}
