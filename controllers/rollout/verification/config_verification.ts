@@ -93,6 +93,7 @@ import { MachineObservation } from "../../../resources/config/machine_observatio
 import { stabilizationMsOf } from "../../../resources/maintenance/timings.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { findCheckedFirewall } from "./exempt_ports.ts";
+import { MachineObservationSpec_Phase as Observed } from "../../../proto/gen/batuta/observation_pb.ts";
 
 /** The external dependencies of this controller. */
 export type VerificationPorts = HealthPorts & ProbePorts & { readonly clock: Clock };
@@ -242,6 +243,10 @@ export function readHealth(machine: Member, inputs: FactsOf<typeof INPUTS>, nowM
   if (hasFailedChange || isPrepared) return { hasFailedChange };
   // A changed machine that fails stops the rollout, so no other machine could get a slot as the canary.
   if (inputs.slotState.wasChanged && !isSettling) {
+    // It is still returning from a reboot or an upgrade.
+    if (observation?.phase === Observed.APPLYING || observation?.phase === Observed.VERIFYING) {
+      return {};
+    }
     const isOwn = ({ check, item, isInconclusive }: Finding): boolean =>
       item === undefined ? check !== "talos-api" : !isInconclusive;
     return {

@@ -17,11 +17,16 @@ import { ANNOTATION_ETCD_HEALTH } from "../../../resources/labels.ts";
 import { isBroken, readHealth } from "./config_verification.ts";
 import { isDispensable } from "../../safety/probes/deferred.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
+import { MachineObservationSpec_Phase as Observed } from "../../../proto/gen/batuta/observation_pb.ts";
 
 type Arguments = Parameters<typeof readHealth>;
 
 /** A machine that Talos reports as ready, whose scheduler is down, and that has a change pending. */
-function hasFailedChange(failing: string[] | undefined, seconds = 60): boolean {
+function hasFailedChange(
+  failing: string[] | undefined,
+  seconds = 60,
+  phase = Observed.PASSED,
+): boolean {
   const failedChecks = (failing ?? ["kube-scheduler"]).map((check) => ({ check }));
   const data = new TextEncoder().encode("version: v1alpha1\nmachine: {type: controlplane}\n");
   const inputs = {
@@ -32,7 +37,11 @@ function hasFailedChange(failing: string[] | undefined, seconds = 60): boolean {
       status: { ready: true },
     }),
     slotState: { wasChanged: failing !== undefined },
-    observation: create(MachineObservation.schema, { failedChecks, failingSince: { seconds: 0n } }),
+    observation: create(MachineObservation.schema, {
+      phase,
+      failedChecks,
+      failingSince: { seconds: 0n },
+    }),
   };
   // The check reads only these parts of its arguments.
   const args = [fakeResource(ClusterMachine, "m", {}), inputs, seconds * 1000] as unknown;
@@ -43,6 +52,7 @@ Deno.test("a machine that has stopped the rollout does not wait for a canary", (
   strictEqual(hasFailedChange([]), false);
   strictEqual(hasFailedChange(["kube-scheduler"]), true);
   strictEqual(hasFailedChange(["kube-scheduler"], 5), false);
+  strictEqual(hasFailedChange(["kube-scheduler"], 60, Observed.VERIFYING), false, "it is booting");
   strictEqual(hasFailedChange(["talos-api"]), false);
   strictEqual(hasFailedChange(undefined), false);
 });

@@ -77,7 +77,8 @@ function undo({ cluster }: Situation, rollouts: readonly RolloutSpec[]): Remedy[
 export function undoSuspects(situation: Situation): Remedy[] {
   const { reader, isOverdue } = situation;
   const machines = situation.machines.filter(isConnected).slice(0, MAX_COMMANDS);
-  const suspects = machines.flatMap(({ id }) => listSuspectRollouts(reader, id));
+  const suspects = machines.flatMap(({ id }) => listSuspectRollouts(reader, id))
+    .filter(({ change }) => change && UNDOABLE[change.kind]);
   // A patch that has reached a broken machine is no suspect, but may keep it from recovering.
   const records = suspects.length === 0 && isOverdue
     ? machines.flatMap(({ id }) => listFailingRollouts(reader, id))
