@@ -9,6 +9,8 @@ import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { CLUSTER, setOf } from "../world/world.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 
 interface Row extends FixtureOptions {
   readonly name: string;
@@ -113,10 +115,7 @@ export const COMMAND_ROWS: readonly Row[] = [{
   async stage(fixture) {
     await fixture.ctl("machine reboot worker-1 --no-wait");
     const { id } = fixture.machine(await fixture.nextCall("reboot"));
-    fixture.site.onStep.push(() => {
-      const node = fixture.world.nodes.get(id);
-      if (node !== undefined) node.lacksNetwork = true;
-    });
+    fixture.site.lacksNetwork = (machine) => machine.id === id;
   },
   isDone: ({ site }) => site.list(DisruptionRequest).length === 0,
 }, {
@@ -184,7 +183,9 @@ export const COMMAND_ROWS: readonly Row[] = [{
     await fixture.ctl("machine drain worker-1");
     await restore();
   },
-  isDone: (fixture) => fixture.world.nodes.get(fixture.machine("worker-1").id)?.isCordoned === true,
+  isDone: ({ site, world }) =>
+    site.list(RestoreCheck).every(({ spec }) => spec.cordoned.length === 0) &&
+    world.nodes.values().some(({ isCordoned }) => isCordoned),
 }, {
   name: "continue without a worker that the restored server does not know",
   command: /^cluster readopt \S+ --forget-missing$/,
@@ -195,7 +196,7 @@ export const COMMAND_ROWS: readonly Row[] = [{
     await restore();
     await fixture.wait(6);
   },
-  isDone: (fixture) => !fixture.site.waitCodes.includes("MembersNotReadopted"),
+  isDone: ({ site }) => site.list(RestoreCheck).every(({ spec }) => spec.unresolved.length === 0),
 }, {
   name: "confirm an installation after a restore of the server",
   command: /^cluster readopt \S+ --install$/,
@@ -210,6 +211,8 @@ export const COMMAND_ROWS: readonly Row[] = [{
 }, {
   name: "undo a staged patch",
   explains: ["stagedupgrade", "tuning"],
+  isDone: ({ site }) =>
+    site.list(ConfigPatch).every(({ metadata }) => !metadata.id.includes("tuning")),
   command: /^rollout undo fleet\/\S+$/,
   stage: (fixture) =>
     fixture.ctl(

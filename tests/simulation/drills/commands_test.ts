@@ -36,10 +36,12 @@ for (const { name, command, stage, explains, isDone, ...options } of COMMAND_ROW
       await fixture.wait(2);
       remedy = await find();
     }
+    const hasEffect = (): boolean => isDone?.(fixture) ?? listFaults(fixture).length === 0;
+    fixture.site.expect("the incident does not end by itself", !hasEffect());
     await runCommand(fixture, remedy);
     await fixture.site.until(
       `"${remedy.command}" has its effect`,
-      () => isDone?.(fixture) ?? listFaults(fixture).length === 0,
+      hasEffect,
       TIMEOUT_MINUTES * MINUTE_MS,
     );
   });
