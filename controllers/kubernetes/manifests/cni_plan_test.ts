@@ -73,7 +73,9 @@ Deno.test("a change of the CNI is probed before and after, and its correction mu
   match(settle("1", "2"), /^CniChangeInTest: .* not been applied/);
   deepStrictEqual([stored()?.phase, actions], [Phase.VERIFYING, ["list", "baseline"]]);
   match(settle("2", "2", FAILS), /^CniChangeFailed: .* not rolled back: .* no route/);
-  match(settle("2", "3"), /^CniChangeFailed/);
+  // Machines wait for the correction, but it calls for a person only if it fails too.
+  match(settle("2", "3"), /^CniChangeInTest/);
+  match(stored()?.failure ?? "", /no route/);
   match(settle("3", "3", FAILS), /^CniChangeFailed/);
   settle("3", "3");
   deepStrictEqual([stored(), actions], [undefined, ["list", "baseline", "result", "cleanUp"]]);

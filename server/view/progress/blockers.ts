@@ -219,7 +219,9 @@ function ofManifests(facts: Facts): RolloutBlocker[] {
     if (failure !== undefined) return open(failure, true);
     const wait = waitOf(facts, KubernetesManifestGroupStatus, id);
     const test = peekResource(state, CniVerification, id)?.spec;
-    if (test?.failure) return open(KubernetesReason.CniChangeFailed(test.failure).message, true);
+    if (test?.failure && test.failedSha256 === digestOfGroup(group)) {
+      return open(KubernetesReason.CniChangeFailed(test.failure).message, true);
+    }
     if (isCurrent && test?.phase === Phase.VERIFYING) {
       return open(waitOf(facts, CniVerification, id)?.reason ?? "its probes are running");
     }
