@@ -21,6 +21,7 @@ type Finding = CheckReport["findings"][number];
 const MAX_BYTES = 60_000;
 const MAX_LINE = 600;
 const MAX_DIFF_LINES = 300;
+const LEFT_OVER = { FileWithoutNode: "New nodes", NodeWithoutFile: "Nodes without a file" };
 
 function shortened(line: string): string {
   return line.length > MAX_LINE ? `${line.slice(0, MAX_LINE).toWellFormed()}...` : line;
@@ -48,9 +49,13 @@ function verdictOf(report: CheckReport): string {
     new Set(lists.flatMap((each) => each.nodes)).size;
   const ofCode = (wanted: string) => findings.filter((each) => each.code === wanted);
   const changed = countNodes([...diffs, ...ofCode("InvalidConfigPatch")]);
+  const leftOver = Object.entries(LEFT_OVER).map(([wanted, label]) => {
+    const count = countNodes(ofCode(wanted));
+    return count === 0 ? "" : ` ${label}: ${count}.`;
+  });
   return `${heading}\n\nChanged configurations: ${changed} of ${nodes.length}. Reboots: ${
     countNodes(ofCode("RebootRequired"))
-  }.`;
+  }.${leftOver.join("")}`;
 }
 
 function itemOf({ status, message, nextStep, nodes }: Finding, report: CheckReport): string {

@@ -38,6 +38,16 @@ Deno.test("a comment begins with the verdict, and folds diffs and the cluster's 
   assert.match(commentOf([{ status: "notChecked" }]), /^###.*a part of the change was not checked/);
 });
 
+Deno.test("the verdict counts added and removed nodes", () => {
+  assert.match(
+    commentOf([
+      { section: "files", status: "warning", code: "FileWithoutNode", nodes: ["d", "e"] },
+      { section: "files", status: "warning", code: "NodeWithoutFile", nodes: ["a"] },
+    ]),
+    /0 of 3. Reboots: 0. New nodes: 2. Nodes without a file: 1.\n/,
+  );
+});
+
 Deno.test("a comment shows users' text as text", () => {
   const text = "`` @team #1 [a](https://a.test) <img src=x> **b** `\n\n```\n</details>\r# c";
   const html = marked.parse(

@@ -10,7 +10,7 @@ import { previewChange } from "../change/preview.ts";
 import type { Proposal } from "../change/proposal.ts";
 import { assembleReport } from "../assemble.ts";
 import { type CheckLine, type CheckReport, notChecked, onEachNode } from "../report.ts";
-import { readRendering } from "./files.ts";
+import { readRendering, type Rendering } from "./files.ts";
 import type { MatchedNode } from "./match.ts";
 import { nodeOfFile } from "./node_of_file.ts";
 
@@ -25,6 +25,23 @@ function describeVersion({ file, talosVersion }: MatchedNode): CheckLine[] {
   return [{ ...notChecked("the Talos version", cause), nextStep: "Pass --talos." }];
 }
 
+/** A file is broken if it was a configuration in the base, and is not if it was the same there. */
+function judgedBy(base: Rendering, rendering: Rendering): Rendering {
+  const lost = new Set(base.files.map(({ stem }) => stem))
+    .difference(new Set(rendering.files.map(({ stem }) => stem)));
+  const texts = new Map(base.unreadable.map(({ stem, text }) => [stem, text]));
+  return {
+    ...rendering,
+    skipped: rendering.skipped.filter(({ stem }) => !lost.has(stem)),
+    unreadable: [
+      ...rendering.unreadable.filter(({ stem, text }) => texts.get(stem) !== text),
+      ...rendering.skipped.filter(({ stem }) => lost.has(stem)).map((file) => (
+        { ...file, problem: `${file.path}: unlike the base, it is no whole machine configuration` }
+      )),
+    ],
+  };
+}
+
 /**
  * The installer of the base tells which Talos a node runs. Unless the change raises that, `--talos`
  * replaces it, because users who upgrade with other tools leave it stale.
@@ -34,7 +51,9 @@ export async function reportOnBase(
   proposal: Proposal,
 ): Promise<CheckReport> {
   const base = await readRendering("--base", paths);
-  if (base.files.length === 0) throw new CodedError("invalidArgument", `${base.unreadable[0]}`);
+  if (base.files.length === 0) {
+    throw new CodedError("invalidArgument", `${base.unreadable[0]?.problem}`);
+  }
   const [installers, rendered] = [base.files, proposal.rendering?.files ?? []]
     .map((files) => files.flatMap(({ documents }) => installerVersionOf(documents) ?? []));
   const versions = [...new Set(installers)];
@@ -46,7 +65,8 @@ export async function reportOnBase(
     nodeOfFile(file, running ?? installerVersionOf(file.documents) ?? SCHEMA_VERSION)
   );
   const secrets = [...proposal.secrets, ...base.secrets];
-  const own = { ...proposal, secrets, talos: raises ? proposal.talos : undefined };
+  const rendering = proposal.rendering && judgedBy(base, proposal.rendering);
+  const own = { ...proposal, rendering, secrets, talos: raises ? proposal.talos : undefined };
   const { lines, files, diffs } = await previewChange(nodes, own, undefined);
   return assembleReport({
     nodes: nodes.map((node) => ({ ...node, address: node.addresses[0]?.split("/")[0] ?? "" })),
@@ -56,7 +76,7 @@ export async function reportOnBase(
       ["files", [
         ...files,
         WITHOUT_CLUSTER,
-        ...base.unreadable.map((problem) => notChecked("a file of the base", problem)),
+        ...base.unreadable.map(({ problem }) => notChecked("a file of the base", problem)),
         ...running === undefined ? onEachNode(nodes, describeVersion) : [],
       ]],
       ["change", lines],

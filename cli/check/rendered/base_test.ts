@@ -105,6 +105,40 @@ Deno.test("a single changed key is no new rendering of the secrets", async () =>
   assert.doesNotMatch(text, /hidden\./);
 });
 
+Deno.test("a file with other secrets than the rest of its cluster is serious", async () => {
+  const anew = cluster([], otherBundle);
+  const added = (keys: typeof bundle) => (
+    { "c-w3.yaml": renderConfig(keys, "worker", [named("w3", 4)]) }
+  );
+  const strays = async (base: Files, config: Files) =>
+    (await compare(base, config)).text.match(/(?<=SERIOUS +)\S.*(?=: the files have other keys)/g)
+      ?.join().replace(/\S+\//g, "");
+  assert.equal(await strays(BASE, { ...BASE, "c-w2.yaml": anew["c-w2.yaml"] }), "w2");
+  assert.equal(await strays(BASE, { ...anew, "c-cp.yaml": BASE["c-cp.yaml"] }), "w1, w2");
+  assert.equal(await strays(BASE, { ...BASE, ...added(otherBundle) }), "c-w3.yaml");
+  assert.equal(await strays(BASE, { ...anew, ...added(otherBundle) }), undefined);
+  // A script may make up secrets for each file.
+  const mixed = { ...BASE, "c-w2.yaml": anew["c-w2.yaml"] };
+  const remixed = { ...anew, "c-w2.yaml": BASE["c-w2.yaml"], ...added(await newBundle()) };
+  assert.equal(await strays(mixed, remixed), undefined);
+});
+
+Deno.test("files that are no configurations do not fail an unchanged folder", async () => {
+  const value = "ENC[AES256_GCM,data:YQ==,iv:YQ==,tag:YQ==,type:str]";
+  const sops = `sops: {mac: "${value}", version: 3.9.0}\n`;
+  const files = {
+    ...BASE,
+    "patch.sops.yaml": `machine: {env: {A: "${value}"}}\n${sops}`,
+    "document.sops.yaml": `apiVersion: ${value}\nkind: ${value}\n${sops}`,
+    "template.yaml": "machine:\n  network:\n    hostname: {{ .Name }}\n",
+    "comment.yaml": "# Nothing yet.\n",
+  };
+  const { text, code } = await compare(files, files);
+  assert.equal(code, 0, text);
+  const whole = `machine: {ca: {crt: "${value}"}}\n${sops}`;
+  await assert.rejects(compare(BASE, { ...BASE, "c-w1.yaml": whole }), /Cannot decrypt/);
+});
+
 Deno.test("a converted rendering has no reboot and no risk, also with other secrets", async () => {
   const more = ["machine: {kernel: {modules: [{name: nbd}]}}", SYSCTL];
   const converted = Object.entries(cluster(more, otherBundle))
@@ -150,6 +184,8 @@ Deno.test("a file that a generator has left broken is serious, and quotes no val
   const worker = BASE["c-w1.yaml"];
   const cases: [text: string, RegExp][] = [
     ["", /c-w1.yaml: the file is empty/],
+    [worker.replace(/^ {4}ca:\n(?: {8}.*\n)+/m, ""), /w1: .*issuing CA/],
+    [worker.replace("machine:\n", "machin:\n"), /c-w1.yaml: .*no whole machine configuration/],
     [`${worker}a: [`, /c-w1.yaml: decode error/],
     [worker.replace(/crt: \S+/, "crt: op://vault/hidden-item"), /w1: machine.ca.crt: /],
     [worker.replace("machine:\n", "machine:\n    pasword: hidden-value\n"), /w1: machine.pasword/],

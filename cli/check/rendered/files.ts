@@ -6,6 +6,7 @@ import { readdirSync, statSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import { compareNames } from "../../../lib/base/words.ts";
+import { isSops } from "../../../lib/lang/sops/detect.ts";
 import { type ConfigDocument, parseDocuments } from "../../../talos/config/documents.ts";
 import { MAIN_KIND } from "../../../talos/config/schema/schema.ts";
 import { pick, pickText } from "../../../talos/config/validate/checks.ts";
@@ -14,22 +15,30 @@ import { decryptIfSops } from "../../sops.ts";
 import type { LiveNode } from "../live_cluster.ts";
 import { decryptedValuesOf } from "../secrets.ts";
 
-/** The whole configuration of a node, or of all nodes of a role. */
-export interface RenderedFile {
+interface ListedFile {
   readonly path: string;
   /** The path below its folder, without the extension. */
   readonly stem: string;
   readonly text: string;
+}
+
+/** The whole configuration of a node, or of all nodes of a role. */
+export interface RenderedFile extends ListedFile {
   readonly documents: readonly ConfigDocument[];
   readonly role: LiveNode["role"];
 }
 
+interface UnreadableFile extends ListedFile {
+  /** Begins with the path. */
+  readonly problem: string;
+}
+
 export interface Rendering {
   readonly files: readonly RenderedFile[];
-  /** Why each of the files that are empty or no YAML cannot be read. */
-  readonly unreadable: readonly string[];
+  /** The files that are empty or no YAML. */
+  readonly unreadable: readonly UnreadableFile[];
   /** Other YAML files of the folders, such as patches. */
-  readonly skipped: readonly string[];
+  readonly skipped: readonly ListedFile[];
   /** A folder was named, so every node should have a file. */
   readonly hasFolder: boolean;
   /** The values that SOPS had encrypted. */
@@ -66,7 +75,8 @@ function namesInFolder(path: string): string[] | undefined {
 
 function roleOf(documents: readonly ConfigDocument[]): RenderedFile["role"] | undefined {
   const main = documents.find(({ kind }) => kind === MAIN_KIND)?.value;
-  if (pick(main, "machine.ca") === undefined) return undefined;
+  const has = (field: string) => pick(main, `machine.${field}`) !== undefined;
+  if (!has("ca") && !(has("type") && has("token"))) return undefined;
   return /^(?:controlplane|init)$/.test(pickText(main, "machine.type")) ? "controlplane" : "worker";
 }
 
@@ -87,7 +97,7 @@ function documentsOrProblem(text: string): ConfigDocument[] | string {
 /** @throws CodedError if a path does not exist, or has no whole configuration. */
 export async function readRendering(option: string, paths: readonly string[]): Promise<Rendering> {
   const files: RenderedFile[] = [];
-  const [unreadable, skipped, secrets]: [string[], string[], string[]] = [[], [], []];
+  const [unreadable, skipped, secrets]: [UnreadableFile[], ListedFile[], string[]] = [[], [], []];
   let hasFolder = false;
   for (const given of paths) {
     const names = namesInFolder(given);
@@ -96,16 +106,18 @@ export async function readRendering(option: string, paths: readonly string[]): P
     for (const name of names ?? [basename(given)]) {
       const path = names ? join(given, name) : given;
       const stored = readText(path);
-      // The folder may hold the encrypted secrets bundle, for which CI has no key.
-      const text = names && !/\bmachine"?:/.test(stored)
-        ? stored
-        : await decryptIfSops(stored, path);
-      const documents = documentsOrProblem(text);
+      // The folder may hold encrypted patches and the secrets bundle, for which CI has no key.
+      const isOther = names && !(/\bmachine"?:/.test(stored) && /\bcrt"?:/.test(stored)) &&
+        isSops(stored);
+      const text = isOther ? stored : await decryptIfSops(stored, path);
+      const file = { path, stem: name.replace(EXTENSION, ""), text };
+      const documents = isOther ? [] : documentsOrProblem(text);
       const role = typeof documents === "string" ? undefined : roleOf(documents);
       if (text !== stored) secrets.push(...decryptedValuesOf(stored, text));
-      if (typeof documents === "string") unreadable.push(`${path}: ${documents}`);
-      else if (role === undefined) skipped.push(path);
-      else files.push({ path, stem: name.replace(EXTENSION, ""), text, documents, role });
+      if (typeof documents === "string") {
+        unreadable.push({ ...file, problem: `${path}: ${documents}` });
+      } else if (role === undefined) skipped.push(file);
+      else files.push({ ...file, documents, role });
     }
     if (files.length + unreadable.length > count) continue;
     throw new CodedError(

@@ -19,6 +19,7 @@ import { type CheckLine, linesOf, notChecked, onEachNode } from "../report.ts";
 import type { RenderedFile, Rendering } from "./files.ts";
 import { type MatchedNode, matchFiles } from "./match.ts";
 import { nodeOfFile } from "./node_of_file.ts";
+import { findStrayFiles } from "./stray_keys.ts";
 
 interface Pairing {
   /** The version of `--talos`. */
@@ -29,6 +30,8 @@ interface Pairing {
 
 interface PairedNode extends ChangedNode {
   readonly hasOtherKeys?: boolean;
+  /** Its file has another Talos CA than the other files of its cluster. */
+  readonly isStray?: boolean;
 }
 
 const OTHER_KEYS = "the files have other keys and certificates than";
@@ -66,7 +69,15 @@ function newNodeOf(file: RenderedFile, version: string): ChangedNode {
   return { ...unchanged(node, undefined, errors), isNew: true };
 }
 
-function describeKeys({ live, hasOtherKeys }: PairedNode): CheckLine[] {
+function describeKeys({ live, hasOtherKeys, isStray, isNew }: PairedNode): CheckLine[] {
+  if (isStray && live === undefined && (hasOtherKeys || isNew)) {
+    return linesOf(
+      "serious",
+      "OtherSecrets",
+      `${OTHER_KEYS} the rest of the cluster: such a node cannot be a member`,
+      "Render all files with the same secrets.",
+    );
+  }
   if (!hasOtherKeys) return [];
   return live === undefined
     ? [notChecked("secrets", `${OTHER_KEYS} the base, so they count as generated anew`)]
@@ -95,22 +106,26 @@ export function pairWithFiles(
       }: name each file after the host name or the address of its node`,
     );
   }
+  const strays = findStrayFiles(matches, others);
   const nodes = known.map((node): PairedNode => {
     const file = matches.get(node);
-    return file ? pair(node, file, pairing) : pairing.change(node);
+    return file
+      ? { ...pair(node, file, pairing), isStray: strays.has(file) }
+      : pairing.change(node);
   });
-  const added = others.map((file) =>
-    newNodeOf(
+  const added = others.map((file): PairedNode => ({
+    ...newNodeOf(
       file,
       pairing.talos ?? installerVersionOf(file.documents) ?? known[0]?.talosVersion ?? "",
-    )
-  );
+    ),
+    isStray: strays.has(file),
+  }));
   const changed = nodes.filter(({ config, wanted, errors }) =>
     wanted !== config || errors.length > 0
   );
   const lines = [
-    ...unreadable.flatMap(invalid),
-    ...onEachNode(nodes, describeKeys),
+    ...unreadable.flatMap(({ problem }) => invalid(problem)),
+    ...onEachNode([...nodes, ...added], describeKeys),
     ...onEachNode(added, () =>
       linesOf(
         "warning",
@@ -125,7 +140,9 @@ export function pairWithFiles(
     ...skipped.length === 0 ? [] : linesOf(
       "info",
       "FileSkipped",
-      `skipped, because no whole machine configuration: ${listedNames(skipped)}`,
+      `skipped, because no whole machine configuration: ${
+        listedNames(skipped.map(({ path }) => path))
+      }`,
     ),
     ...linesOf("ok", "Passed", `nodes with a file: ${matches.size}, changed: ${changed.length}`),
   ];
