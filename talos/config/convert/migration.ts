@@ -86,6 +86,12 @@ function attempt(given: Draft, step: MigrationStep, version: string | undefined)
  * @throws CodedError `invalidArgument` for a patch, or a configuration that this Talos refuses.
  */
 export function migrateConfig(config: string, talosVersion?: string): Migration {
+  if (config.trim() === "") {
+    throw new CodedError(
+      "invalidArgument",
+      'The file is empty. If "> FILE" named the input, the shell has emptied it: render it again',
+    );
+  }
   const minor = talosVersion === undefined ? Infinity : parseContract(talosVersion) % 1000;
   const isKnown = (kind: string, since = documentType(kind)?.since ?? 0) => since <= minor;
   let draft = draftOf(loadConfig(config));
@@ -112,7 +118,7 @@ export function migrateConfig(config: string, talosVersion?: string): Migration 
     else draft = result;
   }
   for (const [field, kind] of Object.entries(BY_HAND)) {
-    if (!isKnown(kind) || read(draft, field) === undefined) continue;
+    if (!isKnown(kind) || isBlank(read(draft, field))) continue;
     kept.push({ field, reason: `documents such as ${kind} are not converted; write them by hand` });
   }
   return { config: textOf(draft), kept };

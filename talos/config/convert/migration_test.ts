@@ -95,3 +95,15 @@ Deno.test("a conversion refuses a patch, and what Talos refuses", () => {
   throws(() => migrateConfig("machine: {nodeLabels: {a: b}}"), /Cannot convert a patch/);
   throws(() => convert("machine: {nodeLabels: {'a b': c}}"), /Talos refuses it.*a b/);
 });
+
+Deno.test("a conversion does not ask to rewrite an empty setting", () => {
+  const config = renderConfig(bundle, "controlplane", [], "v1.11.5")
+    .replace(/^machine:\n/m, "$&    registries: {}\n")
+    .replace(/^cluster:\n/m, "$&    extraManifests: []\n");
+  const fields = migrateConfig(config).kept.map(({ field }) => field);
+  deepStrictEqual(fields.filter((field) => /registries|extraManifests/.test(field)), []);
+});
+
+Deno.test("an empty file is named as such, because a redirection onto the input leaves one", () => {
+  throws(() => migrateConfig(""), /The file is empty/);
+});
