@@ -69,10 +69,13 @@ const IPV6_SYSCTLS = ["siderolink", "default", "all"].map((name) =>
 export function findDisabledIpv6(
   { model, cmdline = "" }: { readonly model: ConfigModel; readonly cmdline?: string },
 ): string[] {
-  const sysctls = new Map([
-    mainValue(model, "machine", "sysctls"),
-    model.find(({ kind }) => kind === "SysctlConfig")?.value.params,
-  ].flatMap((values) => values instanceof Map ? [...values] : []));
+  const sysctls = new Map(
+    [
+      mainValue(model, "machine", "sysctls"),
+      model.find(({ kind }) => kind === "SysctlConfig")?.value.params,
+    ].flatMap((values) => values instanceof Map ? [...values] : [])
+      .map(([name, value]) => [String(name).replaceAll("/", "."), value] as const),
+  );
   const sysctl = IPV6_SYSCTLS.find((name) => sysctls.has(name));
   const findArgument = (pattern: RegExp): string | undefined =>
     cmdline.split(/\s+/).find((arg) => pattern.test(arg));

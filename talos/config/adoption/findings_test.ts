@@ -40,6 +40,11 @@ Deno.test("findDisabledIpv6() names the setting that the tunnel's interface woul
       "",
       "the sysctl net.ipv6.conf.default.disable_ipv6",
     ],
+    [
+      main({ all: 1 }).replace("net.ipv6.conf.all.", "net/ipv6/conf/all/"),
+      "",
+      "the sysctl net.ipv6.conf.all.disable_ipv6",
+    ],
     [main({ all: 0 }), "a=1 ipv6.disable=1", "the kernel argument ipv6.disable=1"],
     [main(), "ipv6.disable_ipv6=1", "the kernel argument ipv6.disable_ipv6=1"],
   ];
