@@ -69,7 +69,7 @@ function changeNodes(
   known: readonly KnownNode[],
   proposal: Proposal,
 ): { readonly nodes: readonly ChangedNode[]; readonly files: readonly CheckLine[] } {
-  const { patches, rendering, talos, kubernetes } = proposal;
+  const { patches, rendering, talos, runningTalos, kubernetes } = proposal;
   const editsConfig = patches.length > 0 || rendering !== undefined || kubernetes !== undefined;
   const change = (node: KnownNode, config?: string, target = talos): ChangedNode => {
     if (!editsConfig) return unchanged(node, target);
@@ -80,7 +80,7 @@ function changeNodes(
   };
   return rendering === undefined
     ? { nodes: known.map((node) => change(node)), files: [] }
-    : pairWithFiles(known, rendering, { talos, change });
+    : pairWithFiles(known, rendering, { talos, runningTalos, change });
 }
 
 /** @param list Absent without a cluster. */

@@ -29,6 +29,8 @@ export interface ProposedPatch {
 /** The versions have no leading `v`. */
 export interface Proposal {
   /** The patches apply on top of it. */
+  /** The Talos version that the user says the nodes run, whatever their installers name. */
+  readonly runningTalos?: string | undefined;
   readonly rendering?: Rendering | undefined;
   readonly patches: readonly ProposedPatch[];
   readonly talos: string | undefined;

@@ -66,7 +66,8 @@ export async function reportOnBase(
   );
   const secrets = [...proposal.secrets, ...base.secrets];
   const rendering = proposal.rendering && judgedBy(base, proposal.rendering);
-  const own = { ...proposal, rendering, secrets, talos: raises ? proposal.talos : undefined };
+  const talos = raises ? proposal.talos : undefined;
+  const own = { ...proposal, rendering, secrets, talos, runningTalos: running };
   const { lines, files, diffs } = await previewChange(nodes, own, undefined);
   return assembleReport({
     nodes: nodes.map((node) => ({ ...node, address: node.addresses[0]?.split("/")[0] ?? "" })),

@@ -147,6 +147,9 @@ Deno.test("a converted rendering has no reboot and no risk, also with other secr
   const { text, code, codes } = await compare(cluster(more), files, { talos: "1.14.1" });
   assert.deepEqual([code, new Set(codes)], [0, new Set(["NoReboot"])], text);
   assert.doesNotMatch(text, /the change of .*cluster\.(?:id|secret|ca)/);
+  const added = migrateConfig(renderConfig(otherBundle, "worker", [named("w3", 4)])).config;
+  const grown = await compare(cluster(more), { ...files, "w3.yaml": added }, { talos: "1.14.1" });
+  assert.equal(grown.code, 0, grown.text);
   assert.match((await compare(cluster(more), files)).text, /SERIOUS .*requires Talos 1.14/);
 });
 

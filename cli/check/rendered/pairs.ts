@@ -24,6 +24,7 @@ import { findStrayFiles } from "./stray_keys.ts";
 interface Pairing {
   /** The version of `--talos`. */
   readonly talos: string | undefined;
+  readonly runningTalos: string | undefined;
   /** Validates a node's new configuration. */
   change(node: KnownNode, config?: string, target?: string): ChangedNode;
 }
@@ -116,7 +117,8 @@ export function pairWithFiles(
   const added = others.map((file): PairedNode => ({
     ...newNodeOf(
       file,
-      pairing.talos ?? installerVersionOf(file.documents) ?? known[0]?.talosVersion ?? "",
+      pairing.talos ?? pairing.runningTalos ?? installerVersionOf(file.documents) ??
+        known[0]?.talosVersion ?? "",
     ),
     isStray: strays.has(file),
   }));
