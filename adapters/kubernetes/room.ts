@@ -58,7 +58,8 @@ function textOf(value: object): string {
   return TEXTS.getOrInsertComputed(value, JSON.stringify);
 }
 
-function keyOf({ tolerations, selectors, volumes }: Constraints, requests?: object): string {
+/** Equal for pods that the same nodes admit. */
+export function keyOf({ tolerations, selectors, volumes }: Constraints, requests?: object): string {
   const ofVolumes = volumes.length > 0 ? JSON.stringify(volumes) : "";
   return textOf(tolerations) + textOf(selectors) + ofVolumes + (requests ? textOf(requests) : "");
 }

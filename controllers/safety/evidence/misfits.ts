@@ -10,12 +10,14 @@
  * @module
  */
 
-import { type Blocker, blockerOf } from "../../../adapters/kubernetes/placement.ts";
+import { isSame } from "../../../adapters/kubernetes/collections.ts";
+import { type Blocker, blockerOf, nodeBlockerOf } from "../../../adapters/kubernetes/placement.ts";
 import type {
   Placement,
   PlacementNode,
   PlacementPod,
 } from "../../../adapters/kubernetes/placement_objects.ts";
+import { keyOf } from "../../../adapters/kubernetes/room.ts";
 
 /** A workload that loses its room. */
 export interface Misfit {
@@ -50,13 +52,17 @@ export function findMisfits(
   judged: readonly PlacementPod[] = [...pods, ...templates],
 ): Misfit[] {
   const byName = (all: readonly PlacementNode[]) => new Map(all.map((node) => [node.name, node]));
+  const before = byName(nodes);
+  const mayLose = findLosers(before, byName(changed));
+  if (!judged.some(mayLose)) return [];
   const byNode = Map.groupBy(pods, ({ node }) => node);
   const after = byName([...nodes, ...changed]);
   const podsOn: PodsOn = (node) => byNode.get(node) ?? [];
   const podsLaterOn = moveRejectedPods([...after.values()], changed, podsOn);
-  const comparison = { before: byName(nodes), after, changed, podsOn, podsLaterOn, withoutSurge };
+  const comparison = { before, after, changed, podsOn, podsLaterOn, withoutSurge };
   const lasting = judged.filter(({ isStatic, owners }) => !isStatic && !owners.includes("Job"));
   return [...Map.groupBy(lasting, ({ workload }) => workload)].flatMap(([workload, own]) => {
+    if (!own.some(mayLose)) return [];
     const loss = own.some(isDaemon)
       ? findLostDaemonSet(own, comparison)
       : firstOf(sampleOf(own, comparison), (pod) => findLostPlace(pod, comparison));
@@ -64,6 +70,27 @@ export function findMisfits(
       {};
     return message && nodes ? { workload, message: `${workload} ${message}`, nodes } : [];
   });
+}
+
+/** While each node keeps its size, only a pod that a node newly refuses can lose its room. */
+function findLosers(
+  before: ReadonlyMap<string, PlacementNode>,
+  changed: ReadonlyMap<string, PlacementNode>,
+): (pod: PlacementPod) => boolean {
+  const nodes = [...changed.values()];
+  if (nodes.some(({ name, allocatable }) => !isSame(before.get(name)?.allocatable, allocatable))) {
+    return () => true;
+  }
+  const newlyRefuses = (node: PlacementNode | undefined, pod: PlacementPod): boolean => {
+    const old = node && before.get(node.name);
+    return Boolean(node && old && nodeBlockerOf(pod, node) && !nodeBlockerOf(pod, old));
+  };
+  const answers = new Map<string, boolean>();
+  return (pod) =>
+    isDaemon(pod) ? newlyRefuses(changed.get(pod.node), pod) : answers.getOrInsertComputed(
+      keyOf(pod),
+      () => nodes.some((node) => newlyRefuses(node, pod)),
+    );
 }
 
 function isOverfull({ allocatable }: PlacementNode, pods: readonly PlacementPod[]): boolean {
