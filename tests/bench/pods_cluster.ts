@@ -44,6 +44,17 @@ function reply(body: KubernetesReply["body"]): KubernetesReply {
   return { status: 200, contentType: "application/json", body };
 }
 
+/** The emulator's Nodes report no CPU and no memory, so no pod with requests would fit. */
+function withResources({ body, ...rest }: KubernetesReply): KubernetesReply {
+  const add = (text: string): string =>
+    text.replaceAll('{"pods":"110"}', '{"cpu":"4","memory":"8Gi","pods":"110"}');
+  if (typeof body === "string") return { ...rest, body: add(body) };
+  const lines = new TransformStream<string, string>({
+    transform: (line, controller) => controller.enqueue(add(line)),
+  });
+  return { ...rest, body: body.pipeThrough(lines) };
+}
+
 export class CrowdedCluster {
   /** The JSON that the API has sent, before compression. */
   bytes = 0;
@@ -80,7 +91,8 @@ export class CrowdedCluster {
     this.#copySystemPods();
     cluster.pods.changed.subscribe(() => this.#copySystemPods());
     cluster.intercept = (request, next) => {
-      const answer = this.#answer(request) ?? next();
+      const plain = this.#answer(request) ?? next();
+      const answer = request.path.startsWith("/api/v1/nodes") ? withResources(plain) : plain;
       if (typeof answer.body === "string") this.bytes += answer.body.length;
       return answer;
     };
