@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Measures the server's CPU for a patch that reaches one worker at a time, with 30 pods on each. Only
- * the third to twelfth workers are measured, while all others still wait. The sizes are numbers of
- * workers, at least twelve.
+ * Measures the server's CPU for a sysctl that reaches one worker at a time, with 30 pods on each. Only
+ * the third to eighth workers are measured, while all others still wait. The sizes are numbers of
+ * workers, at least eight.
  *
  * @module
  */
 
 import { systemClock } from "../../lib/base/clock.ts";
+import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { createResource } from "../support/server_process.ts";
 import { describeCounts, readCounts } from "./clusters_counts.ts";
@@ -20,15 +23,23 @@ import {
   CLUSTER,
   compare,
   type Figure,
-  HAS_LABEL,
-  labelWorkers,
+  goal,
   readSizes,
   startCluster,
+  WORKERS,
 } from "./rollout_site.ts";
 
-const [SKIPPED, TURNS] = [2, sized(10, 1)];
+const [SKIPPED, TURNS] = [2, sized(6, 1)];
 const SETTLE_MS = sized(10_000, 0);
 const ROLLOUT_MS = 30 * 60_000;
+
+/** Unlike a label, it needs the drain rule's permission for each worker. */
+const SYSCTL = "vm.max_map_count";
+
+const IS_PATCHED = goal(
+  ClusterMachineConfigStatus,
+  (spec) => spec.redactedCurrentMachineConfig.includes(SYSCTL) && !spec.gate,
+);
 
 /** The CPU for each worker of the current executable, by size. */
 const COSTS = new Map<number, number>();
@@ -43,11 +54,13 @@ async function measure(program: string, workers: number): Promise<Figure[]> {
   await systemClock.sleep(SETTLE_MS);
 
   const signal = AbortSignal.timeout(ROLLOUT_MS);
-  await labelWorkers(server);
-  await untilAll(state, HAS_LABEL, SKIPPED, signal);
+  const labels = { [LABEL_CLUSTER]: CLUSTER, [LABEL_MACHINE_SET]: WORKERS };
+  const data = `machine: {sysctls: {${SYSCTL}: "262144"}}`;
+  await createResource(state, ConfigPatch, "500-sysctl", { data }, labels);
+  await untilAll(state, IS_PATCHED, SKIPPED, signal);
   const counts = await readCounts(apiPort);
   const [startMs, beforeMs] = [performance.now(), await cpuMs(pid)];
-  await untilAll(state, HAS_LABEL, SKIPPED + TURNS, signal);
+  await untilAll(state, IS_PATCHED, SKIPPED + TURNS, signal);
   const [seconds, cpuSeconds] = [secondsSince(startMs), (await cpuMs(pid) - beforeMs) / 1000];
   console.error(describeCounts(await readCounts(apiPort, counts), TURNS));
   const cost = cpuSeconds / TURNS;
