@@ -67,6 +67,8 @@ export interface NodeWorkloads {
   readonly readyElsewhere: readonly string[];
   /** For an application that is unready here and has one ready pod elsewhere: when that became ready. */
   readonly soleReadyMs: ReadonlyMap<string, number>;
+  /** The applications whose only ready replica of several is here. Read only for a baseline. */
+  readonly leaders: readonly string[];
 }
 
 /** Reads the object at an API path; `undefined` if there is none. */
@@ -83,13 +85,13 @@ const TOPOLOGY_LABEL = /topology|hostname|zone|nodename/;
 
 /**
  * Reads the pods of a node. Each of `daemonSets` and `applications` costs further calls only while
- * it has no ready pod there.
+ * it has no ready pod there. Without `applications`, as for a baseline, each owner is read once.
  */
 export async function readNodeWorkloads(
   find: FindObject,
   node: Tree,
   daemonSets: readonly string[],
-  applications: readonly string[] = [],
+  applications?: readonly string[],
 ): Promise<NodeWorkloads> {
   const name = asText(valueAt(node, "metadata", "name"));
   const allocatable = asTree(valueAt(node, "status", "allocatable"));
@@ -115,7 +117,7 @@ export async function readNodeWorkloads(
     const { desiredNumberScheduled = 0, numberReady = 0 } = asTree(found?.status);
     if (2 * Number(numberReady) < Number(desiredNumberScheduled) - 1) downElsewhere.push(id);
   }
-  const { down, ready, soleReadyMs } = await readOtherReplicas(find, pods, applications);
+  const { down, ready, soleReadyMs } = await readOtherReplicas(find, pods, applications ?? []);
   return {
     node: placed,
     pressure: readPressure(node),
@@ -133,7 +135,18 @@ export async function readNodeWorkloads(
     downElsewhere: [...downElsewhere, ...down],
     readyElsewhere: ready,
     soleReadyMs,
+    leaders: applications === undefined ? await listLeaders(find, pods) : [],
   };
+}
+
+async function listLeaders(find: FindObject, pods: readonly NodePod[]): Promise<string[]> {
+  const leaders: string[] = [];
+  for (const [id, [pod, another]] of Map.groupBy(pods, ({ application }) => application)) {
+    if (!pod?.isReady || !pod.ownerPath || another) continue;
+    const { replicas, readyReplicas } = asTree((await find(pod.ownerPath))?.status);
+    if (Number(readyReplicas) === 1 && Number(replicas) > 1) leaders.push(id);
+  }
+  return leaders;
 }
 
 async function readOtherReplicas(

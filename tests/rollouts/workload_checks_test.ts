@@ -187,14 +187,15 @@ Deno.test("a failing readiness probe has a minute only while other replicas are 
 });
 
 Deno.test("a former leader may return as an unready standby, if another replica has taken over", async () => {
-  const beside = (status: Tree, readyAt: number, readyReplicas = 1): Promise<string> => {
+  const beside = (status: Tree, readyAt: number, readyReplicas = 1, readyBefore = 1) => {
     const conditions = [{ type: "Ready", status: "True", lastTransitionTime: at(readyAt) }];
     const pods = [podOf("one", "a", { status }), podOf("two", "b", { status: { conditions } })];
-    return found({}, { pods, readyReplicas });
+    return found({ readyReplicas: readyBefore }, { pods, readyReplicas });
   };
   strictEqual(await beside(UNREADY, 1_010), "");
   match(await beside(UNREADY, 990), /^pod/, "the other replica was ready before");
   match(await beside(UNREADY, 1_010, 2), /^pod/, "several replicas are ready at once");
+  match(await beside(UNREADY, 1_010, 1, 2), /^pod/, "the other replica has only flapped");
   match(await beside(CRASHING, 1_010), /^pod/);
   const containerStatuses = [{ lastState: { terminated: { finishedAt: at(1_100) } } }];
   match(await beside({ ...UNREADY, containerStatuses }, 1_010), /^pod/, "it keeps exiting");

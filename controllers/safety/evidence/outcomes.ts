@@ -215,6 +215,7 @@ export function baselineOf(evidence: Evidence): OutcomeBaseline | undefined {
     owners: [...owners].map(hashOf),
     admission: admissionOf(sources),
     applications: listWorking(pods, machineMs),
+    leaders: typeof workloads === "string" ? [] : [...workloads.leaders],
     ...typeof workloads === "object" && !evidence.acceptsMisfits &&
       { scheduling: schedulingBaselineOf(workloads, machineMs) },
   });

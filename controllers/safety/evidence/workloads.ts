@@ -110,14 +110,15 @@ export function findUnready(
 }
 
 /**
- * Whether a pod is a former leader: it runs without an error, and the only ready replica has become
- * ready since the baseline. The survivor of two replicas that both worked was ready before.
+ * Whether a pod is a former leader: it was the only ready replica, runs without an error, and one
+ * other has become ready since. That time alone proves nothing: a kubelet's restart renews it too.
  */
 function isStandby(
-  { phase, reason, crashedMs, unreadySinceMs }: NodePod,
+  { application, phase, reason, crashedMs, unreadySinceMs }: NodePod,
   successorMs: number | undefined,
-  { scheduling }: OutcomeBaseline,
+  { leaders, scheduling }: OutcomeBaseline,
 ): boolean {
+  if (!leaders.includes(application)) return false;
   const sinceMs = scheduling?.takenMs || unreadySinceMs - WORKLOAD_START_MS;
   // A leader exits when it loses its lease, but not again afterwards.
   return successorMs !== undefined && successorMs > sinceMs && phase === "Running" &&
