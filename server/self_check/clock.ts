@@ -8,6 +8,7 @@
  */
 
 import type { TimeBounds } from "../../lib/base/clock.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import { decoded, peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import { LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
@@ -19,14 +20,19 @@ export type ReadTime = (endpoint: string, signal: AbortSignal) => Promise<TimeBo
 
 /** The server backdates its Kubernetes certificates by this much. */
 const TOLERANCE_MS = 5 * 60_000;
-const MAX_ASKED = 5;
+const MAX_ASKED = 15;
 const UNITS = [["days", 86_400_000], ["hours", 3_600_000], ["minutes", 60_000]] as const;
 
-/** One control plane that has the server's time passes the check, so it normally costs one call. */
+/**
+ * One control plane that has the server's time passes the check, so it normally costs one call. A
+ * cluster may share a wrong time server, so one alone blames the server only if there is no other.
+ */
 export function clockCheck(state: StateView, readTime: ReadTime, nowMs: () => number): SelfCheck {
   const run = async (signal: AbortSignal): Promise<Verdict> => {
+    const clusters = sampleClusters(state);
     const skews: number[] = [];
-    for (const endpoint of listEndpoints(state)) {
+    const answered = new Set<string>();
+    for (const { cluster, endpoint } of interleave(clusters)) {
       const beforeMs = nowMs();
       const time = await readTime(endpoint, signal);
       if (time === undefined) continue;
@@ -34,7 +40,9 @@ export function clockCheck(state: StateView, readTime: ReadTime, nowMs: () => nu
       const behindMs = time.earliestMs - Math.max(beforeMs, nowMs());
       if (Math.max(aheadMs, behindMs) <= TOLERANCE_MS) return "passed";
       skews.push(aheadMs > 0 ? aheadMs : -behindMs);
+      answered.add(cluster);
     }
+    if (answered.size < Math.min(2, clusters.length)) return "unknown";
     if (new Set(skews.map(Math.sign)).size !== 1) return "unknown";
     const [least = 0] = skews.sort((a, b) => Math.abs(a) - Math.abs(b));
     return { reason: ServerReason.ServerClockSkew(describeSkew(least)), machines: [] };
@@ -42,15 +50,26 @@ export function clockCheck(state: StateView, readTime: ReadTime, nowMs: () => nu
   return { everyMs: 5 * 60_000, rounds: 1, run };
 }
 
-/** Control planes of different clusters come first, because one cluster may share a wrong time server. */
-function listEndpoints(state: StateView): string[] {
-  const clusters = state.snapshot(LoadBalancerConfig).values()
-    .filter(({ metadata }) =>
-      peekResource(state, ClusterStatus, metadata.id)?.spec.hasConnectedControlPlanes
-    )
-    .take(MAX_ASKED).map((raw) => decoded(LoadBalancerConfig, raw).spec.endpoints).toArray();
-  return Array.from({ length: MAX_ASKED }, (_, at) => clusters.flatMap((all) => all[at] ?? []))
-    .flat().slice(0, MAX_ASKED);
+/** Spread over all connected clusters, because those of one site often have adjacent names. */
+function sampleClusters(state: StateView): Resource<typeof LoadBalancerConfig>[] {
+  const all = state.snapshot(LoadBalancerConfig).filter(({ metadata }) =>
+    peekResource(state, ClusterStatus, metadata.id)?.spec.hasConnectedControlPlanes
+  );
+  const step = Math.ceil(all.length / MAX_ASKED);
+  return all.filter((_, at) => at % step === 0).map((raw) => decoded(LoadBalancerConfig, raw));
+}
+
+/** One control plane of each cluster comes first. */
+function interleave(
+  clusters: readonly Resource<typeof LoadBalancerConfig>[],
+): { cluster: string; endpoint: string }[] {
+  return Array.from(
+    { length: MAX_ASKED },
+    (_, at) =>
+      clusters.flatMap(({ metadata, spec }) =>
+        spec.endpoints.slice(at, at + 1).map((endpoint) => ({ cluster: metadata.id, endpoint }))
+      ),
+  ).flat().slice(0, MAX_ASKED);
 }
 
 function describeSkew(aheadMs: number): string {

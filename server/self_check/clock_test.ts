@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { putResource } from "../../lib/cosi/typed.ts";
 import { LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
@@ -13,7 +13,7 @@ const DAY = 1440;
 async function compare(...clusters: number[][]): Promise<[verdict: string, calls: number]> {
   const { state } = new Fleet();
   for (const [index, minutes] of clusters.entries()) {
-    const id = `cluster-${index}`;
+    const id = `cluster-${100 + index}`;
     await putResource(state, LoadBalancerConfig, { id, spec: { endpoints: minutes.map(String) } });
     await putResource(state, ClusterStatus, { id, spec: { hasConnectedControlPlanes: true } });
   }
@@ -38,4 +38,14 @@ Deno.test("the wrong clocks of some machines, or their silence, do not blame the
   strictEqual((await compare([DAY, -DAY]))[0], "unknown");
   strictEqual((await compare([NaN]))[0], "unknown");
   strictEqual((await compare())[0], "unknown");
+});
+
+Deno.test("one cluster or site with a wrong clock does not blame the server of others", async () => {
+  strictEqual((await compare([DAY, DAY, DAY], [NaN]))[0], "unknown");
+  const site = (clusters: number, minutes: number) => Array(clusters).fill([minutes]);
+  strictEqual((await compare(...site(6, DAY), [0]))[0], "passed");
+  strictEqual((await compare(...site(40, DAY), ...site(10, 0)))[0], "passed");
+  const [verdict, calls] = await compare(...site(50, DAY));
+  match(verdict, /clock is 24 hours behind/);
+  ok(calls <= 15);
 });
