@@ -2,7 +2,7 @@
 
 /** Why the server has lost contact with machines that may have no fault of their own. @module */
 
-import { defineReasons } from "../../lib/base/reason.ts";
+import { codesOf, defineReasons, type Reason } from "../../lib/base/reason.ts";
 import { Fitted } from "./fitted_remedies.ts";
 
 const RESTORE_NETWORK = {
@@ -73,3 +73,12 @@ export const ServerReason = defineReasons({
     remedies: [RESTORE_NETWORK, Fitted.powerOn],
   },
 });
+
+const NAME_NETWORKS = codesOf(ServerReason.WireGuardUnreachable, ServerReason.SiteUnreachable);
+
+/** The message of a cause for a Reader of one cluster, who may not know the networks of others. */
+export function messageInCluster({ code, message }: Pick<Reason, "code" | "message">): string {
+  return NAME_NETWORKS.has(code)
+    ? `the network between the server and machines has a fault (${code})`
+    : message;
+}

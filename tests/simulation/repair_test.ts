@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { ServerReason } from "../../resources/reasons/server.ts";
 import { ServerFault } from "../../resources/system/server.ts";
 import { peekResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { ClusterRepairStatus } from "../../resources/maintenance/cluster_repair_status.ts";
@@ -69,3 +70,16 @@ for (const [code, isListed] of [["SiteUnreachable", true], ["ServerClockSkew", f
     deepStrictEqual(listRepairs(site), ["unreachable", "replace"]);
   });
 }
+
+Deno.test("the repair status of a cluster does not name the networks of others", async () => {
+  const { site, worker } = await startWithRepair(1);
+  await using _ = site;
+  const { code, message } = ServerReason.SiteUnreachable("all machines in 192.0.2.0/24");
+  const spec = { message, machines: [worker.id] };
+  await putResource(site.world.state, ServerFault, { id: code, spec });
+  worker.cutPower(Infinity);
+  const readReason = () =>
+    peekResource(site.world.state, ClusterRepairStatus, CLUSTER)?.spec.reason ?? "";
+  await waitUntil(site, 10 * MINUTE_MS, () => readReason() !== "");
+  match(readReason(), /is not repaired: \D*SiteUnreachable\D*$/);
+});

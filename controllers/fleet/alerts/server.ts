@@ -21,6 +21,7 @@ import type { Finding } from "../notifications/findings.ts";
 import { describeLastBackup, timeOf } from "./clusters.ts";
 import { type ScanFacts, withLogLine, withNames } from "./machines.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import { messageInCluster } from "../../../resources/reasons/server.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import { FeaturesConfig } from "../../../resources/system/server.ts";
@@ -62,7 +63,9 @@ export function problemFindings(facts: ScanFacts): Finding[] {
       !status.controlplaneReady;
     const hasReportedCause = problem.causedBy?.reason.severity === "actionRequired";
     const isOverdue = code === RolloutReason.ProgressDeadlineExceeded.code;
-    const lead = isOverdue && problem.causedBy ? `${problem.causedBy.reason.message}; ` : "";
+    const lead = isOverdue && problem.causedBy
+      ? `${messageInCluster(problem.causedBy.reason)}; `
+      : "";
     const resource = id === cluster ? id : `${TYPES.get(type)?.display.displayType ?? type} ${id}`;
     const name = type === FeaturesConfig.type ? "the server" : resource;
     return {

@@ -3,7 +3,7 @@
 /** Reads the state of a cluster's machines that auto-repair depends on. @module */
 
 import type { Moment } from "../../../lib/base/listening.ts";
-import { ServerReason } from "../../../resources/reasons/server.ts";
+import { messageInCluster, ServerReason } from "../../../resources/reasons/server.ts";
 import { ServerFault } from "../../../resources/system/server.ts";
 import {
   lookup,
@@ -208,7 +208,7 @@ export async function gatherRepairFacts(
 /** Finds the fault of the server or the network that may be all that is wrong with a machine. */
 async function readServerFaults(reader: Reader): Promise<(id: string) => string | undefined> {
   const faults = (await reader.list(ServerFault)).map(({ metadata, spec }) => ({
-    message: spec.message,
+    message: messageInCluster({ code: metadata.id, message: spec.message }),
     machines: metadata.id === ServerReason.ServerClockSkew.code
       ? undefined
       : new Set(spec.machines),
