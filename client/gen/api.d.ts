@@ -758,7 +758,7 @@ export interface Schemas {
   "batuta.ClusterTemplateRecordSpec": { entries: Schemas["batuta.ClusterTemplateRecordSpec.Entry"][] };
   "batuta.ClusterTemplateRecordSpec.Entry": { type: string; id: string; annotations: string[] };
   "batuta.ClusterVolumeStatusSpec": { volumes: Schemas["batuta.PinnedVolume"][]; isKnown: boolean };
-  "batuta.CniVerificationSpec": { phase: "WAITING_FOR_CANARY" | "WAITING_FOR_SLOT" | "BASELINE" | "VERIFYING" | "PASSED"; sha256: string; machine: string; probes: Schemas["batuta.Probe"][]; hasObjects: boolean; unavailable: number; rollout: string; rolloutMs: number; failure: string; untested: string };
+  "batuta.CniVerificationSpec": { phase: "WAITING_FOR_CANARY" | "WAITING_FOR_SLOT" | "BASELINE" | "VERIFYING" | "PASSED"; sha256: string; machine: string; probes: Schemas["batuta.Probe"][]; hasObjects: boolean; unavailable: number; rollout: string; rolloutMs: number; failure: string; untested: string; failedSha256: string };
   "batuta.CompleteRollback": { failure?: Schemas["batuta.HealthGateFailureSpec"]; failed?: Schemas["batuta.PatchSet"]; restored?: Schemas["batuta.PatchSet"]; attempt: number; networkTrial: string; pods: string[]; isLate: boolean; restoredAt?: string };
   "batuta.ComponentReleases": { version: string; newestPatch: string; nextMinor: string; skipped: string };
   "batuta.ComponentVersions": { versions: Record<string, string>; known: string[] };
