@@ -942,7 +942,7 @@ export interface Schemas {
   "batuta.OutOfService": { reason: string; powerOff: boolean; isReturning: boolean; author: string; since?: string };
   "batuta.OutOfServiceRequest": { machine: string; dryRun: boolean; now: boolean; reason: string; powerOff: boolean };
   "batuta.OutOfServiceStatus": { hadFailed: boolean };
-  "batuta.OutcomeBaseline": { checks: string[]; healthChecks?: Schemas["batuta.HealthCheckBaseline"]; faults: string[]; nodeName: string; nameSettings: string; daemonSets: string[]; pods: string[]; admission: string; owners: string[]; applications: string[]; scheduling?: Schemas["batuta.SchedulingBaseline"] };
+  "batuta.OutcomeBaseline": { checks: string[]; healthChecks?: Schemas["batuta.HealthCheckBaseline"]; faults: string[]; nodeName: string; nameSettings: string; daemonSets: string[]; pods: string[]; admission: string; owners: string[]; applications: string[]; scheduling?: Schemas["batuta.SchedulingBaseline"]; leaders: string[] };
   "batuta.OutdatedPod": { namespace: string; name: string; uid: string; workload: string; ready: number };
   "batuta.OwnAddresses": { byMachine: Record<string, string>; bypassesRollouts: boolean };
   "batuta.OwnersReply": { warnings: string[] };
