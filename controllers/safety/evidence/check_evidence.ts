@@ -125,18 +125,7 @@ export async function withHealthChecks<T extends Observed>(
   const all = await ask(judged, changeMsOf(after));
   // A machine may have gone down while the checks ran.
   const later = (await reader.find(ClusterDisruptions, cluster))?.spec;
-  const downSinceMs = new Map<string, number>();
-  for (const drained of listDrained(later)) {
-    const member = await reader.find(ClusterMachineStatus, drained);
-    if (isExemptFromChecks(member)) {
-      downSinceMs.set(drained, instantMs(member?.spec.silentSince) || after.nowMs);
-      continue;
-    }
-    const drain = (await reader.find(MachineDisruption, drained))?.spec;
-    if (drain) {
-      downSinceMs.set(drained, drain.step === Step.READY ? instantMs(drain.since) : after.nowMs);
-    }
-  }
+  const downSinceMs = await readDownTimes(later, reader, after.nowMs);
   const failed = all.filter(({ result }) => result.kind !== "passed");
   const members = failed.length > 0 && await listMembers();
   const isExplained = members &&
@@ -153,6 +142,27 @@ export async function withHealthChecks<T extends Observed>(
     ...observed,
     observation: { ...observation, ...rest, findings: [...observation.findings, ...findings] },
   };
+}
+
+/** For each requested drain: when its last pod left, or its machine went down. */
+async function readDownTimes(
+  disruptions: Parameters<typeof listDrained>[0],
+  reader: Reader,
+  nowMs: number,
+): Promise<Map<string, number>> {
+  const downSinceMs = new Map<string, number>();
+  for (const drained of listDrained(disruptions)) {
+    const member = await reader.find(ClusterMachineStatus, drained);
+    if (isExemptFromChecks(member)) {
+      downSinceMs.set(drained, instantMs(member?.spec.silentSince) || nowMs);
+      continue;
+    }
+    const drain = (await reader.find(MachineDisruption, drained))?.spec;
+    if (drain) {
+      downSinceMs.set(drained, drain.step === Step.READY ? instantMs(drain.since) : nowMs);
+    }
+  }
+  return downSinceMs;
 }
 
 /** The baselines of the machines that are being changed, and of this machine's change in its rollout. */
