@@ -14,7 +14,7 @@ export interface SelfCheck {
   readonly everyMs: number;
   /** A fault is reported when this many rounds in a row have found it. */
   readonly rounds: number;
-  /** After `unknown`, as after a fault, the check runs again in the next round. */
+  /** `unknown` ends no reported fault. After it, as after a fault, the next round checks again. */
   run(signal: AbortSignal): Verdict | Promise<Verdict>;
 }
 
@@ -57,7 +57,10 @@ async function repeat(
     const verdict = await check.run(signal);
     const fault = typeof verdict === "string" ? undefined : verdict;
     failures = fault ? failures + 1 : 0;
-    const found = failures >= check.rounds ? fault : undefined;
+    const isConfirmed = reported !== undefined || failures >= check.rounds;
+    const found: Fault | undefined = verdict !== "passed" && isConfirmed
+      ? fault ?? reported
+      : undefined;
     if (found && !isDeepStrictEqual(found, reported)) {
       report({ kind: "observed", id: found.reason.code, value: found });
     }

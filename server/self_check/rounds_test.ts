@@ -2,9 +2,10 @@
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import type { Clock } from "../../lib/base/clock.ts";
+import { ServerReason } from "../../resources/reasons/server.ts";
 import { certificatesCheck } from "./certificates.ts";
 import { namesCheck } from "./names.ts";
-import { observeFaults, type SelfCheck } from "./rounds.ts";
+import { observeFaults, type SelfCheck, type Verdict } from "./rounds.ts";
 import { Fleet, verdictOf } from "./testing.ts";
 
 const MINUTE_MS = 60_000;
@@ -44,6 +45,19 @@ Deno.test("a name is reported once it keeps failing, unless it has never resolve
   known.add("join.example");
   await clock.pass(15_000);
   deepStrictEqual(faults.seen, ["observed ServerNameNotResolved", "gone ServerNameNotResolved"]);
+});
+
+Deno.test("a reported fault stays while its check cannot tell, and ends when it passes", async () => {
+  const { clock } = new Fleet();
+  let verdict: Verdict = { reason: ServerReason.ServerClockSkew("3 days behind"), machines: [] };
+  await using faults = observe(clock, { everyMs: MINUTE_MS, rounds: 2, run: () => verdict });
+  await clock.pass(MINUTE_MS);
+  verdict = "unknown";
+  await clock.pass(MINUTE_MS);
+  deepStrictEqual(faults.seen, ["observed ServerClockSkew"]);
+  verdict = "passed";
+  await clock.pass(MINUTE_MS);
+  deepStrictEqual(faults.seen, ["observed ServerClockSkew", "gone ServerClockSkew"]);
 });
 
 Deno.test("a jump of the clock repeats a check at once, beside one that hangs", async () => {
