@@ -3,7 +3,7 @@
 /** Predicts what the previewed manifest groups do to the CNI of a running cluster. @module */
 
 import type { Tree } from "../../../adapters/kubernetes/objects.ts";
-import { summarize } from "../../../controllers/safety/config_risk/summary.ts";
+import type { ConfigSummary } from "../../../controllers/safety/config_risk/summary.ts";
 import { describeNetwork } from "../../../controllers/safety/network/description.ts";
 import {
   findNetworkRisks,
@@ -19,9 +19,10 @@ import {
 } from "../../../controllers/safety/risk/cni.ts";
 import { isSkipped } from "../../../controllers/safety/probes/results.ts";
 import type { TextOf } from "../../../controllers/safety/risk/pruning.ts";
+import type { Risk } from "../../../controllers/safety/risk_decision.ts";
 import { findLoweredMtu, readCilium } from "../../../controllers/safety/survey/cilium.ts";
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
-import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   KubernetesManifestGroup,
   KubernetesManifestGroupStatus,
@@ -42,7 +43,7 @@ export interface CniChange {
 
 /** What the risk check leaves out: it compares with a running CNI, and knows only three. */
 async function listWarnings(
-  { before, after }: PreviewContext,
+  { before }: PreviewContext,
   cluster: string,
   objects: readonly Tree[],
   isFirst: boolean,
@@ -51,13 +52,7 @@ async function listWarnings(
   if (proposed.cni === "") {
     return [`Not checked: the CNI's ports and Services, because ${UNKNOWN_CNI}.`];
   }
-  const running = isFirst ? await readNetworkMachines(cluster, readerOf(before)) : [];
-  const planned = isFirst && running.length === 0
-    ? listResources(after, ClusterMachineConfig, { [LABEL_CLUSTER]: cluster })
-      .map(({ spec }) => summarize(spec.data))
-      .map((config) => ({ config, isControlPlane: config.isControlPlane, addresses: [] }))
-    : [];
-  const machines = [...running, ...planned];
+  const machines = isFirst ? await readNetworkMachines(cluster, readerOf(before)) : [];
   const faults = machines.some(({ isControlPlane }) => isControlPlane)
     ? findNetworkRisks(proposed, undefined, machines)
     : [];
@@ -65,6 +60,21 @@ async function listWarnings(
     findLoweredMtu(readCilium(objects))?.message ?? [],
     faults.map(({ reason, advice }) => `${reason.message}; ${advice}`),
   ].flat().map((text) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`);
+}
+
+/** The faults of a new cluster's CNI beside a control plane. They only warn: nothing runs yet. */
+export function predictFirstCni(
+  { before, after }: PreviewContext,
+  cluster: string,
+  config: ConfigSummary,
+  textOf: TextOf,
+): Risk[] {
+  if (!config.isControlPlane || peekResource(before, Cluster, cluster) !== undefined) return [];
+  const objects = listResources(after, KubernetesManifestGroup, { [LABEL_CLUSTER]: cluster })
+    .filter((group) => holdsCni(group, textOf)).flatMap((group) => cniObjectsOf(group, textOf));
+  const machine = { config, isControlPlane: true, addresses: [] };
+  return findNetworkRisks(describeNetwork(objects), undefined, [machine])
+    .map((risk) => ({ ...risk, isAccepted: true }));
 }
 
 /** The risks of the manifests of a CNI, and the warning about their rollout. */
