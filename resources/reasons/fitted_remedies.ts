@@ -20,7 +20,9 @@ const DESCRIPTIONS = {
   lostReboot: "If the console shows no boot, power the machine on.",
   restoreAddress: "Give the machine its former address, and reboot it. Do not wipe or replace it.",
   confirmHardware: "Confirm the new UUID, if you have moved the disk.",
+  selectInstallDisk: "Select another install disk.",
   emptyDisk: "Give the machine an empty disk.",
+  relieveNode: "Delete or move the pods that use up the resource, or add capacity. The kubelet keeps a pressure condition for 5 more minutes. For NetworkUnavailable, restart the CNI pod.",
   endDrains: "Let a drained machine run pods again, when its maintenance is over.",
   skipWorkers: "Continue the rollout without a worker that is down.",
   // Membership

@@ -13,11 +13,7 @@ export const LastingReason = defineReasons({
     message: (condition: string) => `the Node has ${condition}`,
     description: "The Node lacks disk space, memory, process IDs or a pod network. It takes no " +
       "new pods, and the kubelet may evict running ones.",
-    remedies: [{
-      description:
-        "Delete or move the pods that use up the resource, or add capacity. The kubelet keeps a pressure condition for 5 more minutes. For NetworkUnavailable, check the CNI.",
-      command: "kubectl describe node <name>",
-    }],
+    remedies: [{ ...Fitted.relieveNode, command: "kubectl describe node <name>" }],
   },
   TalosDiagnostic: {
     severity: "actionRequired",

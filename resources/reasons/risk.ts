@@ -31,7 +31,7 @@ export const RiskReason = defineReasons({
   ),
   InstallDiskHasData: risk(
     "The installation would overwrite a disk that holds data, or may hold data.",
-    "Select another install disk.",
+    Fitted.selectInstallDisk,
     Fitted.emptyDisk,
     approve("Approve the risk, if nobody needs the data."),
   ),

@@ -155,9 +155,14 @@ export class Explainer {
 
   #refusedMembers(cluster: string): Explanation[] {
     return this.#reader.snapshot(JoinRefusal).flatMap(({ metadata: { id } }) => {
-      const [machine, refusal] = [this.#reader.findMachine(id), this.#findRefusal(id)];
-      if (machine?.cluster !== cluster || isConnected(machine) || refusal === undefined) return [];
-      return { ...this.#leaf(id, refusal, machine.sinceMs), ref: refOf(MachineStatus, id) };
+      const machine = this.#reader.findMachine(id);
+      if (machine?.cluster !== cluster) return [];
+      // While a member is connected, only a second machine that claims its identity is refused.
+      const [refusal, sinceMs] = isConnected(machine)
+        ? [findIdentityDoubt(peekResource(this.#reader, Link, id)), undefined]
+        : [this.#findRefusal(id), machine.sinceMs];
+      if (refusal === undefined) return [];
+      return { ...this.#leaf(id, refusal, sinceMs), ref: refOf(MachineStatus, id) };
     });
   }
 

@@ -43,6 +43,7 @@ import {
   undoUnfinished,
   undoWaiting,
 } from "./changes.ts";
+import { relieveNode } from "./node_pressure.ts";
 import { adviseOverdue } from "./overdue.ts";
 import { completeControlPlane, freeEtcdSpace, regainQuorum } from "./etcd.ts";
 import { confirmInstallations, forgetMissing, resolveDifferences } from "./server_restore.ts";
@@ -65,6 +66,7 @@ import {
   repairMachines,
   restart,
   restoreAddress,
+  selectInstallDisk,
   skipWorkers,
 } from "./machines.ts";
 import {
@@ -165,7 +167,9 @@ export function createAdvisors(
     lostReboot: adviseLostReboot,
     restoreAddress,
     confirmHardware,
+    selectInstallDisk,
     emptyDisk,
+    relieveNode,
     endDrains: forNamed(endDrains),
     skipWorkers: forNamed(skipWorkers),
     replaceMachines,

@@ -75,7 +75,11 @@ export function resumeStagedUpgrade({ reader, cluster, ref }: Situation): Remedy
   return [commandRemedy(description, ["rollout", "resume", `fleet/${name}`], lifting("its stop"))];
 }
 
-/** A locked cluster refuses the commands that change it, so unlocking takes their place. */
+function isRestart({ action, args: [noun, verb] }: Remedy): boolean {
+  return action === "powerCycle" || noun === "machine" && verb === "reboot";
+}
+
+/** A locked cluster refuses the commands that change it, so unlocking takes their place. It permits a restart. */
 export function behindLock(situation: Situation, remedies: readonly Remedy[]): Remedy[] {
   const hold = findHold(peekHolds(situation.reader, situation.cluster), "modify");
   if (hold?.kind !== "clusterLock") return [...remedies];
@@ -85,8 +89,9 @@ export function behindLock(situation: Situation, remedies: readonly Remedy[]): R
   if (refused === undefined) return [...remedies];
   const description =
     `Unlock the cluster, because its lock refuses the next step: ${refused.description}`;
+  const earlier = remedies.slice(0, remedies.indexOf(refused));
   return [
-    ...remedies.filter((remedy) => remedy.loss === "none"),
+    ...earlier.filter((remedy) => remedy.loss === "none" || isRestart(remedy)),
     commandRemedy(description, ["cluster", "unlock", situation.cluster], lifting("the lock")),
   ];
 }

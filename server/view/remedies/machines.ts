@@ -7,7 +7,14 @@ import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
-import { etcdFaultOf, isEtcdMember } from "../../../controllers/safety/etcd/etcd_health.ts";
+import {
+  etcdFaultOf,
+  isEtcdMember,
+  isEtcdRunning,
+} from "../../../controllers/safety/etcd/etcd_health.ts";
+import { NO_LEADER } from "../../../controllers/safety/evidence/checks.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
+import type { DeclaredRemedy } from "../../../resources/reasons/advice.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
@@ -45,6 +52,7 @@ export async function repairMachines(situation: Situation): Promise<Remedy[]> {
       machines: situation.machines.filter((one) => !isDown(one)),
     }),
     ...withoutEtcd.map(fixEtcd),
+    ...others.machines.filter((machine) => isPartitioned(situation, machine)).map(reconnectEtcd),
     ...restart(others),
     ...skipWorkers(down),
     ...await replaceMachines({ ...down, machines: lost }),
@@ -65,8 +73,25 @@ function fixEtcd(machine: Row): Remedy {
     `Fix the error that has kept etcd from starting since ${
       namesOf(machine)
     } booted, and reboot it. ` +
+    "It must reach the other control planes on TCP port 2380. " +
     "If etcd's log reports corrupt data, replace the machine.";
   return manualRemedy(description, "fixEtcd", NO_LOSS, [machine]);
+}
+
+/** Whether a member's etcd runs, and does not see the leader that the others have. */
+function isPartitioned({ reader }: Situation, machine: Row): boolean {
+  const member = peekResource(reader, ClusterMachineStatus, machine.id);
+  return member !== undefined && isEtcdRunning(member) &&
+    machine.cause?.message.includes(NO_LEADER) === true && hasQuorumWithout(reader, machine);
+}
+
+function reconnectEtcd(machine: Row): Remedy {
+  const description =
+    `Restore the network between ${
+      namesOf(machine)
+    } and the other control planes (TCP port 2380). ` +
+    "They have a quorum, and its etcd runs but does not see their leader.";
+  return manualRemedy(description, "restoreNetwork", NO_LOSS, [machine]);
 }
 
 /** The same for the control planes, unless they are only rebooting. */
@@ -209,6 +234,18 @@ export function confirmHardware({ reader, ref: { id } }: Situation): Remedy[] {
     { loss: "protection", loses: "no data, but the new hardware gets the member's disk keys" },
     [{ id }],
   )];
+}
+
+/** Leaves out the machines that have only one disk. */
+export function selectInstallDisk(
+  { reader, machines }: Situation,
+  { description }: DeclaredRemedy,
+): Remedy[] {
+  const withChoice = machines.filter(({ id }) =>
+    !peekResource(reader, MachineInstallDiskStatus, id)?.spec.choice?.isOnlyDisk
+  );
+  if (machines.length > 0 && withChoice.length === 0) return [];
+  return [manualRemedy(description, "manual", NO_LOSS, withChoice)];
 }
 
 /** For a machine whose disks all hold data. */
