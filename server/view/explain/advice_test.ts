@@ -62,5 +62,7 @@ Deno.test("a backup location that fails is one problem, with the backups under i
       )),
       0,
     ).flatMap(({ obstacle }) => obstacle.causedBy ? [] : obstacle.reason);
-  deepStrictEqual([0, 2, 3].map(causesAmong), [["wrong key"], ["cannot list"], ["cannot upload"]]);
+  deepStrictEqual([0, 2, 3].map(causesAmong), [["cannot use the backup location: wrong key"], [
+    "cannot use the backup location: cannot list",
+  ], ["cannot upload"]]);
 });
