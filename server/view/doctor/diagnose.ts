@@ -14,6 +14,8 @@ import { ClusterDrainStatus } from "../../../resources/maintenance/disruption.ts
 import { NotificationTarget } from "../../../resources/notifications/notifications.ts";
 import { ClusterIndependence, verdictOf } from "../../../resources/risk/independence.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import { BackupReason } from "../../../resources/reasons/backup.ts";
+import { NEEDS_BACKUP_LOCATION } from "../explain/symptoms.ts";
 import { checkNextBoot } from "./boot_check.ts";
 import {
   checkControlPlanes,
@@ -98,6 +100,21 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
   }
   findings.unshift(...await checkProblems(facts, findings));
   findings.push(...await checkPodBudgets(facts));
-  findings.sort((a, b) => Number(b.isSerious) - Number(a.isSerious));
-  return create(DiagnosisSchema, { findings, skipped, bootsWithoutServer });
+  const causes = withoutBackupSymptoms(findings)
+    .sort((a, b) => Number(b.isSerious) - Number(a.isSerious));
+  return create(DiagnosisSchema, { findings: causes, skipped, bootsWithoutServer });
+}
+
+/** A failing location stands for the backups that it fails, and is as serious as any of them. */
+function withoutBackupSymptoms(findings: readonly Finding[]): Finding[] {
+  const locations = findings.filter(({ code }) =>
+    code === BackupReason.BackupLocationUnavailable.code
+  );
+  const causeOf = (finding: Finding): Finding =>
+    NEEDS_BACKUP_LOCATION.has(finding.code) &&
+      (locations.find(({ cluster }) => cluster === "") ??
+        locations.find(({ cluster }) => cluster === finding.cluster)) || finding;
+  return [...Map.groupBy(findings, causeOf)].map(([cause, all]) => (
+    { ...cause, isSerious: all.some(({ isSerious }) => isSerious) }
+  ));
 }

@@ -6,8 +6,15 @@ import { createState } from "../../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
 import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { putResource } from "../../../lib/cosi/typed.ts";
+import { EtcdBackupStatusSpec_Status as BackupStatus } from "../../../proto/gen/omni/specs_pb.ts";
+import { EtcdBackupStoreStatus, STORE_STATUS_ID } from "../../../resources/backup/backup_store.ts";
+import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
+import { ServerBackupStatus } from "../../../resources/backup/server_backup.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import {
+  ClusterBootstrapStatus,
+  ClusterStatus,
+} from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { JoinToken } from "../../../resources/link/join_token.ts";
@@ -237,4 +244,21 @@ Deno.test("diagnose() reports each health check that protects nothing", async ()
   await putResource(state, ClusterHealthCheckStatus, { id: "prod", spec: { checks } });
   const names = (await find("HealthCheckIneffective")).map(({ message }) => message.split('"')[1]);
   strictEqual(names.sort().join(), "short,silent,typo");
+});
+
+Deno.test("diagnose() reports a failing backup location without the backups that it fails", async () => {
+  const { state, run } = await setUp();
+  const error = "access denied";
+  await putResource(state, ClusterBootstrapStatus, { id: "prod", spec: { bootstrapped: true } });
+  const spec = { status: BackupStatus.Error, error };
+  await putResource(state, EtcdBackupStatus, { id: "prod", spec });
+  await putResource(state, ServerBackupStatus, { id: "server", spec: { error } });
+  const codes = async (more: Partial<DoctorFacts> = {}) =>
+    (await run(more)).findings.filter(({ message }) => message.includes(error))
+      .map(({ code }) => code).sort();
+  deepStrictEqual(await codes(), ["EtcdBackupFailed", "ServerBackupFailed"]);
+  const store = { configurationName: "s3", configurationError: error };
+  await putResource(state, EtcdBackupStoreStatus, { id: STORE_STATUS_ID, spec: store });
+  deepStrictEqual(await codes(), ["BackupLocationUnavailable"]);
+  deepStrictEqual(await codes({ readsAll: () => false }), ["EtcdBackupFailed"]);
 });

@@ -102,7 +102,8 @@ const FOLLOWS_QUORUM_LOSS: ReadonlySet<string> = new Set([
   ),
 ]);
 
-const NEEDS_BACKUP_LOCATION = codesOf(
+/** These follow from a backup location that fails. */
+export const NEEDS_BACKUP_LOCATION: ReadonlySet<string> = codesOf(
   BackupReason.BackupLocationUnavailable,
   BackupReason.EtcdBackupFailed,
   BackupReason.ServerBackupFailed,
