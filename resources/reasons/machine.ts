@@ -73,6 +73,7 @@ export const MachineReason = defineReasons({
       "been ready for 2 minutes. `ctl explain` and the web interface report this code.",
     remedies: [
       Fitted.undoSuspects,
+      Fitted.fixKubelets,
       Fitted.repairMachines,
       Fitted.continueReplacement,
       FIX_COMPONENT,

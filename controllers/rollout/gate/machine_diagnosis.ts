@@ -142,10 +142,13 @@ export function machineDiagnosisController(ports: HealthPorts & LogPorts): Contr
         return { found: current.spec, retryAfterMs };
       }
       const component = componentOfCheck(findings.find((each) => !each.isInconclusive)?.check);
+      const { etcd } = evidence;
+      const lacksEtcdLeader = component === "etcd" && typeof etcd === "object" &&
+        etcd.leader === 0n;
       const { staticPods: pods, nodename: node } = components;
       const failing = { component, findings, pods, node, hasExited: false };
       const excerpt = await readExcerpt(ports, target, failing, signal);
-      return { found: { code, message, component, ...excerpt }, retryAfterMs };
+      return { found: { code, message, component, lacksEtcdLeader, ...excerpt }, retryAfterMs };
     },
     plan: ({ metadata: { id, labels } }, { found, retryAfterMs }) => ({
       kind: "write",

@@ -332,13 +332,10 @@ function isCorrupt(etcd: Evidence["etcd"]): boolean {
   return alarms.some(({ memberId, type }) => memberId === own && type === "CORRUPT");
 }
 
-/** The failure of an etcd member that answers, and is in contact with no quorum. */
-export const NO_LEADER = "etcd has no leader";
-
 function etcdFailure(etcd: Evidence["etcd"]): string | undefined {
   if (etcd === undefined) return undefined;
   if (typeof etcd === "string") return `etcd is not healthy: ${etcd}`;
-  if (etcd.leader === 0n) return NO_LEADER;
+  if (etcd.leader === 0n) return "etcd has no leader";
   if (etcd.isLearner) return "etcd member is still a learner";
   return etcd.errors.length === 0 ? undefined : `etcd reports ${etcd.errors.join(", ")}`;
 }

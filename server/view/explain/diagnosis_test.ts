@@ -24,6 +24,7 @@ import { JoinReason } from "../../../resources/reasons/join.ts";
 import { onlyCauses } from "../../../resources/reasons/problem_text.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
+import { MachineDiagnosis } from "../../../resources/machine/machine_diagnosis.ts";
 import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
@@ -297,4 +298,43 @@ Deno.test("a held patch is a symptom of its rollback, also on the machine that w
       ["PatchHeld", "PatchRolledBack"],
     ]);
   }
+});
+
+Deno.test("a renumbered control plane gets its reboot command, and a recovery only without a quorum", async () => {
+  const remediesOf = async (cluster: StagedCluster) => {
+    const reason = LastingReason.EtcdPeerAddressChanged("10.0.0.2", "10.9.0.2");
+    const problems = await cluster.wait(reason, "cp-2").explain();
+    return problems.find(({ code }) => code === reason.code)?.remedies ?? [];
+  };
+  const all = { "cp-1": "unhealthy", "cp-2": "unhealthy", "cp-3": "unhealthy" } as const;
+  const [restore, recover] = await remediesOf(new StagedCluster(all));
+  match(restore?.description ?? "", new RegExp(`machine reboot ${CP2} --force --no-wait`));
+  match(`${recover?.loss}: ${recover?.description}`, /^data: Only if .*cluster recover prod/);
+  deepStrictEqual((await remediesOf(new StagedCluster({ "cp-2": "unhealthy" }))).length, 1);
+});
+
+Deno.test("two failing kubelets get the undo only of a recent patch that both have", async () => {
+  const firstRemedy = async (hours: number, ...patched: ("worker-1" | "worker-2")[]) => {
+    const cluster = new StagedCluster({
+      "worker-1": "withoutKubelet",
+      "worker-2": "withoutKubelet",
+    })
+      .put(Rollout, "prod-a1", { spec: { id: "a1", change: PATCH } });
+    for (const id of [WORKER, idOf("worker-2")]) {
+      const spec = { code: "MachineNotReady", message: "kubelet is down", component: "kubelet" };
+      cluster.put(MachineDiagnosis, id, { spec });
+    }
+    // The failure has begun at time 0.
+    const received = timestampFromMs(-hours * 3_600_000);
+    const rollouts = [{ change: PATCH, phase: Phase.PASSED, received }];
+    for (const name of patched) {
+      cluster.put(MachineRolloutStatus, idOf(name), { spec: { rollouts } });
+    }
+    return (await cluster.explain())[0]?.remedies[0]?.command;
+  };
+  const log = `batuta ctl machine logs ${WORKER} kubelet`;
+  strictEqual(await firstRemedy(1, "worker-1", "worker-2"), "batuta ctl rollout undo prod/a1");
+  strictEqual(await firstRemedy(48, "worker-1", "worker-2"), log);
+  strictEqual(await firstRemedy(-0.01, "worker-1", "worker-2"), log);
+  strictEqual(await firstRemedy(1, "worker-1"), log);
 });

@@ -43,6 +43,7 @@ import {
   undoUnfinished,
   undoWaiting,
 } from "./changes.ts";
+import { fixKubelets } from "./failing_kubelets.ts";
 import { relieveNode } from "./node_pressure.ts";
 import { adviseOverdue } from "./overdue.ts";
 import { completeControlPlane, freeEtcdSpace, regainQuorum } from "./etcd.ts";
@@ -162,6 +163,7 @@ export function createAdvisors(
     restart: forNamed(restart),
     powerCycle,
     repairMachines: forNamed(repairMachines),
+    fixKubelets,
     repairControlPlanes,
     repairSite,
     lostReboot: adviseLostReboot,

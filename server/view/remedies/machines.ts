@@ -12,7 +12,8 @@ import {
   isEtcdMember,
   isEtcdRunning,
 } from "../../../controllers/safety/etcd/etcd_health.ts";
-import { NO_LEADER } from "../../../controllers/safety/evidence/checks.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { MachineDiagnosis } from "../../../resources/machine/machine_diagnosis.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import type { DeclaredRemedy } from "../../../resources/reasons/advice.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
@@ -33,6 +34,7 @@ import { findQuorumLoss, hasQuorumWithout, isPoweredOff, listVoters } from "../f
 import { isConnected, type Row } from "../fleet/row.ts";
 import { replaceMachines } from "./membership.ts";
 import { MAX_COMMANDS, namesOf, type Situation } from "./situation.ts";
+import { listFailingKubelets } from "./failing_kubelets.ts";
 import { fixFailedChecks } from "./failed_checks.ts";
 
 function isDown(machine: Row): boolean {
@@ -44,7 +46,10 @@ export async function repairMachines(situation: Situation): Promise<Remedy[]> {
   const down = { ...situation, machines: situation.machines.filter(isDown) };
   const withoutEtcd = down.machines.filter((machine) => hasBootedWithoutEtcd(situation, machine));
   const others = { ...down, machines: down.machines.filter((one) => !withoutEtcd.includes(one)) };
-  const lost = down.machines.filter(({ flags }) => !(flags & MachineFlag.OUT_OF_SERVICE));
+  // A cause that several machines share would reach their replacements too.
+  const kubelets = listFailingKubelets(down);
+  const lost = down.machines.filter(({ flags }) => !(flags & MachineFlag.OUT_OF_SERVICE))
+    .filter((machine) => kubelets.length < 2 || !kubelets.includes(machine));
   return [
     ...powerOn(down),
     ...fixFailedChecks({
@@ -82,7 +87,8 @@ function fixEtcd(machine: Row): Remedy {
 function isPartitioned({ reader }: Situation, machine: Row): boolean {
   const member = peekResource(reader, ClusterMachineStatus, machine.id);
   return member !== undefined && isEtcdRunning(member) &&
-    machine.cause?.message.includes(NO_LEADER) === true && hasQuorumWithout(reader, machine);
+    peekResource(reader, MachineDiagnosis, machine.id)?.spec.lacksEtcdLeader === true &&
+    hasQuorumWithout(reader, machine);
 }
 
 function reconnectEtcd(machine: Row): Remedy {
@@ -134,9 +140,20 @@ export function powerCycle(situation: Restarted): Remedy[] {
 
 /** For control planes whose addresses differ from those of their etcd members. */
 export function restoreAddress(situation: Situation): Remedy[] {
-  const description = "Give the machine its former address, and reboot it.";
-  const { machines } = situation;
-  return [manualRemedy(description, "restoreAddress", lossOfRestart(situation), machines)];
+  const { reader, cluster, machines } = situation;
+  const reboots = machines.slice(0, MAX_COMMANDS)
+    .map(({ id }) => ` Run \`${sh`batuta ctl machine reboot ${id} --force --no-wait`}\`.`);
+  const description = `Give the machine its former address, and reboot it.${reboots.join("")}`;
+  const restore = manualRemedy(description, "restoreAddress", lossOfRestart(situation), machines);
+  const voters = listVoters(reader, cluster);
+  const working = voters.filter(({ health }) => health === "healthy" || health === "unknown");
+  if (voters.length === 0 || isQuorum(working.length, voters.length)) return [restore];
+  const recovery = "Only if the former addresses cannot come back, recover etcd with " +
+    `\`${sh`batuta ctl cluster recover ${cluster}`}\`.`;
+  const loses = "the writes that had not reached the member that etcd is recovered from, " +
+    "and /var with its local volumes on every control plane";
+  const all = voters.map(({ machine }) => machine);
+  return [restore, manualRemedy(recovery, "manual", { loss: "data", loses }, all)];
 }
 
 /**

@@ -2,6 +2,7 @@
 
 /** Reads from the stored records which changes may have broken a machine. @module */
 
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import {
   type MachineRollout,
@@ -19,6 +20,7 @@ import {
   isFailing,
   isRolledBack,
   isUnfinished,
+  keyOfChange,
 } from "../../../resources/rollout/machine_rollouts.ts";
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
@@ -60,6 +62,26 @@ export function listWaitingRollouts(state: StateView, machine: string): MachineR
   return all.filter((each) => isUnfinished(each) && !each.received && !isUndo(each, all));
 }
 
+/** The last change that all these machines have received, if it is a patch that passed and undid nothing. */
+export function findLastSharedPatch(
+  state: StateView,
+  machines: readonly string[],
+): MachineRollout | undefined {
+  const [own = [], ...others] = machines.map((id) =>
+    peekResource(state, MachineRolloutStatus, id)?.spec.rollouts ?? []
+  );
+  const isShared = ({ change, received }: MachineRollout): boolean =>
+    received !== undefined && change?.kind !== Kind.REBOOT &&
+    others.every((all) =>
+      all.some((each) => each.received && keyOfChange(each.change) === keyOfChange(change))
+    );
+  const last = own.filter(isShared)
+    .sort((a, b) => instantMs(a.received) - instantMs(b.received)).at(-1);
+  const isPassedPatch = last?.change?.kind === Kind.PATCH && last.phase === Phase.PASSED;
+  if (!isPassedPatch || last.isSuperseded) return undefined;
+  return own.some((earlier) => returnsFrom(last, earlier)) ? undefined : last;
+}
+
 /** The IDs of the patches that may have broken a machine. */
 export function listSuspectPatches(state: StateView, machine: string): string[] {
   const blamed = listBlamedPatches(state, machine);
@@ -88,10 +110,12 @@ function hasFailed(record: MachineRollout): boolean {
 }
 
 /** Whether a change only returns from a failed one, which undoing it would bring back. */
-function isUndo({ change }: MachineRollout, all: readonly MachineRollout[]): boolean {
-  return all.filter((earlier) => earlier.isSuperseded && hasFailed(earlier)).some((earlier) => {
-    const isSameSubject = earlier.change?.kind === change?.kind &&
-      earlier.change?.subject === change?.subject;
-    return isSameSubject && earlier.previousRevision === change?.revision;
-  });
+function isUndo(record: MachineRollout, all: readonly MachineRollout[]): boolean {
+  return all.some((earlier) => hasFailed(earlier) && returnsFrom(record, earlier));
+}
+
+function returnsFrom({ change }: MachineRollout, earlier: MachineRollout): boolean {
+  const isSameSubject = earlier.change?.kind === change?.kind &&
+    earlier.change?.subject === change?.subject;
+  return earlier.isSuperseded && isSameSubject && earlier.previousRevision === change?.revision;
 }

@@ -3,9 +3,9 @@
 
 import { doesNotMatch, match } from "node:assert/strict";
 import { Disks } from "../world/disks.ts";
-import { startFixture } from "../world/fixture.ts";
+import { type Fixture, startFixture } from "../world/fixture.ts";
 import { takeManualStep } from "../world/manual_steps.ts";
-import { drill } from "./drill.ts";
+import { drill, type Staging } from "./drill.ts";
 
 const ONE_STEP = { maxSteps: 1 };
 
@@ -41,6 +41,54 @@ drill("a kubelet crashes in a locked cluster", async (fixture) => {
   await fixture.ctl("cluster lock one");
   fixture.crashKubelet("cp-3");
 }, ONE_STEP);
+
+/** A patch passes its rollout, and crashes the kubelets of some workers later. */
+async function crashLater(fixture: Fixture, ...names: string[]): Promise<void> {
+  await fixture.patch("debug", 'machine: {kubelet: {extraArgs: {v: "99"}}}', "--set workers");
+  await fixture.wait(60);
+  for (const name of names) fixture.machine(name).fillLogs();
+  await fixture.wait(3);
+}
+
+drill("a patch crashes two kubelets an hour after its rollout", async (fixture) => {
+  await crashLater(fixture, "worker-1", "worker-3");
+  const output = await fixture.ctl("explain one");
+  match(output, /Remedy 1: +Undo the change of config patch "\S*debug/);
+  match(output, /machine logs \S+ kubelet/);
+  doesNotMatch(output, /Replace/);
+}, ONE_STEP);
+
+drill("a reboot has not helped a kubelet that a patch crashes", async (fixture) => {
+  await crashLater(fixture, "worker-1");
+  match(await fixture.ctl("explain one"), /Remedy 1: +Reboot worker-1/);
+  await fixture.ctl("machine reboot worker-1 --force --no-wait");
+  for (let minutes = 0; minutes < 20; minutes += 2) {
+    await fixture.wait(2);
+    doesNotMatch(await fixture.ctl("explain one"), /Remedy 1: +(Reboot|Power-cycle)/);
+  }
+}, ONE_STEP);
+
+const NO_SUSPECTS: Readonly<Record<string, Staging>> = {
+  "without a patch": () => {},
+  "after a patch was undone": async (fixture) => {
+    await crashLater(fixture);
+    await fixture.ctl("patch delete debug");
+    await fixture.wait(60);
+  },
+};
+
+for (const [name, stage] of Object.entries(NO_SUSPECTS)) {
+  Deno.test(`two kubelets crash ${name}: their log comes first`, async () => {
+    await using fixture = await startFixture({});
+    await stage(fixture);
+    fixture.crashKubelet("worker-1", "worker-3");
+    await fixture.wait(4);
+    const output = await fixture.ctl("explain one");
+    match(output, /Remedy 1: +Fix the error in the log of kubelet.*\n.*machine logs \S+ kubelet/);
+    match(output, /Remedy 2: +Reboot worker-1/);
+    doesNotMatch(output, /Undo/);
+  });
+}
 
 // The new worker's image differs from the others in its kernel arguments, which no drill accepts.
 Deno.test("a new worker has an operating system on its only disk", async () => {
