@@ -38,14 +38,16 @@ export interface RuleContext {
       | "diskSelector"
       | "job"
       | "overlay"
-      | "healthChecks"
       | "hooks"
       | "gitUrl"
       | "hostKeys"
       | "account"
       | "caBundle",
       (text: string) => string | undefined
-    > & { patch(text: string, readers: PatchReaders): string | undefined }
+    > & {
+      patch(text: string, readers: PatchReaders): string | undefined;
+      healthChecks(text: string, stored: string | undefined): string | undefined;
+    }
   >;
 }
 

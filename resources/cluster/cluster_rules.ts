@@ -123,10 +123,12 @@ const checkEmbeddedDiscovery: ClusterRule = ({ spec, stored }, refuse, { list })
   );
 };
 
-const checkHealthChecks: ClusterRule = ({ metadata }, refuse, { problemOf }) => {
+const checkHealthChecks: ClusterRule = ({ metadata, stored }, refuse, { problemOf }) => {
   const { key } = SETTINGS.healthChecks;
   const text = metadata.annotations[key];
-  const problem = text === undefined ? undefined : problemOf.healthChecks(text);
+  const problem = text === undefined
+    ? undefined
+    : problemOf.healthChecks(text, stored?.metadata.annotations[key]);
   if (problem !== undefined) refuse(annotationField(key), problem);
 };
 

@@ -26,3 +26,18 @@ Deno.test("an invalid setting is refused, and one that is stored has a safe valu
   const { drainTimeoutMs, deletionProtection } = settingsOf(metadata);
   deepStrictEqual([drainTimeoutMs, deletionProtection], [300_000, true]);
 });
+
+Deno.test("a drain's pod selector with quotes is refused, unless it is stored", () => {
+  const of = (text: string) => ({
+    metadata: { annotations: { "batuta.altlinux.org/drain-pod-selector": text } },
+  });
+  for (const scope of ["cluster", "machine"] as const) {
+    const refused: string[] = [];
+    for (
+      const [text, was] of [['a!="b"', "a!=b"], ['a!="c"', 'a!="c"'], ["a!=d", 'a!="d"']] as const
+    ) {
+      checkSettings(scope)({ ...of(text), stored: of(was) }, (_field, rule) => refused.push(rule));
+    }
+    deepStrictEqual(refused, ['is invalid: a selector has no quotes: write b instead of "b"']);
+  }
+});

@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import { LRUCache } from "lru-cache";
 import { codeOf, formatError } from "../../../lib/base/errors.ts";
-import { parseSelector } from "../../../lib/cosi/state/label_selector.ts";
+import { findQuotes, parseSelector } from "../../../lib/cosi/state/label_selector.ts";
 import { asText, asTree, type Tree } from "../../../adapters/kubernetes/objects.ts";
 import {
   HEALTH_CHECK_PRESETS,
@@ -123,10 +123,19 @@ function problemOf(check: ObjectCheck): string | undefined {
   }
 }
 
-/** Returns the validation error of the annotation, or `undefined` if it is valid. */
-export function healthChecksProblem(text: string): string | undefined {
+/** The validation error of the annotation, if any. Only a `stored` selector may have quotes. */
+export function healthChecksProblem(text: string, stored?: string): string | undefined {
   const checks = readHealthChecks(text);
-  return typeof checks === "string" ? checks : undefined;
+  if (typeof checks === "string") return checks;
+  const known = listCheckSelectors(stored);
+  const quotes = listCheckSelectors(checks).filter((selector) => !known.includes(selector))
+    .map((selector) => findQuotes(parseSelector(selector))).find(Boolean);
+  return quotes && `has an invalid check: ${quotes}`;
+}
+
+/** The label selectors of the checks that have one. */
+export function listCheckSelectors(checks: HealthChecks | undefined): string[] {
+  return listHealthChecks(checks).filter(isObjectCheck).flatMap(({ selector }) => selector ?? []);
 }
 
 /** Whether a check reads Kubernetes objects, as opposed to sending a request. */

@@ -175,3 +175,11 @@ Deno.test("neither a bug nor a cancellation is reported as a failing check", asy
     CodedError,
   );
 });
+
+Deno.test("a selector with quotes is refused, unless it is stored", () => {
+  const quoted = CUSTOM.replace("app=db", 'app="db"');
+  match(healthChecksProblem(quoted, CUSTOM) ?? "valid", /write db instead of "db"/);
+  strictEqual(healthChecksProblem(quoted.replace("shop", "store"), quoted), undefined);
+  const [check] = readHealthChecks(quoted);
+  strictEqual(typeof check === "object" && isObjectCheck(check) && check.selector, 'app="db"');
+});

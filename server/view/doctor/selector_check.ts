@@ -2,10 +2,14 @@
 
 /** The doctor's check for stored selectors that would be refused as new ones. @module */
 
+import { listCheckSelectors } from "../../../controllers/safety/evidence/check_syntax.ts";
 import { ctl } from "../../../lib/base/shell.ts";
 import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
 import { findQuotes, parseSelector } from "../../../lib/cosi/state/label_selector.ts";
 import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import { findFilterSyntax } from "../../../resources/machine/class_selector.ts";
 import { MachineClass, MachineStatus } from "../../../resources/machine/machine.ts";
@@ -22,7 +26,7 @@ function isReadable(selector: string): boolean {
   }
 }
 
-/** One finding for each selector of a machine class, a notification target or a git source's wave. */
+/** One finding for each such selector of a class, a notification target, a wave, a drain or a check. */
 export function checkSelectors(state: StateView): Finding[] {
   const check = <T extends ResourceType>(
     type: T,
@@ -50,5 +54,12 @@ export function checkSelectors(state: StateView): Finding[] {
     ),
     ...check(NotificationTarget, ({ spec }) => [spec.selector]),
     ...check(GitSource, ({ spec }) => spec.upgrades?.waves ?? []),
+    ...[Cluster, MachineSet, MachineSetNode].flatMap((type) =>
+      check(type, ({ metadata }) => [metadata.annotations[SETTINGS.drainPodSelector.key] ?? ""])
+    ),
+    ...check(
+      Cluster,
+      ({ metadata }) => listCheckSelectors(metadata.annotations[SETTINGS.healthChecks.key]),
+    ),
   ];
 }
