@@ -6,18 +6,14 @@ import { useMemo, useState } from "react";
 import {
   accessReader,
   type ClusterAccess,
-  describeOtherAccess,
   listMembers,
   MEMBER_ROLES,
-  withMember,
 } from "../../../access/policy/members.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
-import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
-import { ACCESS_POLICY_ID, AccessPolicy } from "../../../resources/auth/access_policy.ts";
+import { AccessPolicy } from "../../../resources/auth/access_policy.ts";
 import { IdentityStatus } from "../../../resources/auth/accounts.ts";
-import { identityOf, isEmail, kindOf, nameOf } from "../../../resources/auth/names.ts";
+import { identityOf, kindOf, nameOf } from "../../../resources/auth/names.ts";
 import { findRole, higherRole, type Role } from "../../../resources/auth/roles.ts";
-import type { Api } from "../../core/connection/api.ts";
 import { both } from "../../core/connection/remote.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";
 import { useResources } from "../../core/hooks/resources.ts";
@@ -28,11 +24,9 @@ import { Load } from "../../core/parts/load.tsx";
 import { Section } from "../../core/parts/page.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
 import { Text } from "../../core/parts/text.tsx";
-import { type Plan, usePropose } from "../../core/preview/proposal.ts";
-import { call, creation, update } from "../../core/preview/steps.ts";
+import { usePropose } from "../../core/preview/proposal.ts";
 import { matching } from "../../core/text/matching.ts";
-import { ctl } from "../../core/text/safe.ts";
-import { describeCreation } from "../../../access/policy/named_rules.ts";
+import { planMember, ROLE_HINTS } from "./role_plans.ts";
 
 type Account = Resource<typeof IdentityStatus>;
 type Policy = Resource<typeof AccessPolicy>;
@@ -42,12 +36,6 @@ interface Row extends ClusterAccess {
   /** Its role on the whole server; absent without an account. */
   readonly own: Role | undefined;
 }
-
-const ROLE_HINTS: Readonly<Record<string, string>> = {
-  Reader: "Can view this cluster, its machines and their logs, but not its patches.",
-  Operator: "Can change and delete this cluster. Is in its Kubernetes group system:masters.",
-  Admin: "An Operator who can also get the cluster's break-glass credentials, if they are enabled.",
-};
 
 function roleOf({ own = "None", member = "None", rules }: Row): Role {
   return [member, ...rules.map(({ role }) => role)].reduce(higherRole, own);
@@ -73,44 +61,6 @@ function listRows(cluster: string, accounts: readonly Account[], policy?: Policy
       return { identity, own, ...accessOf({ identity, labels: metadata?.labels ?? {} }) };
     })
     .filter((row) => row.member !== undefined || row.rules.length > 0 || roleOf(row) !== "None");
-}
-
-async function planMember(api: Api, cluster: string, identity: string, role: Role): Promise<Plan> {
-  const name = nameOf(identity);
-  const stored = await api.find(AccessPolicy, ACCESS_POLICY_ID);
-  const account = await api.find(IdentityStatus, identity);
-  const isNew = account === undefined && role !== "None";
-  if (isNew && (kindOf(identity) !== "user" || !isEmail(identity))) {
-    return { steps: [], problems: [`"${name}" is neither an account nor an e-mail address.`] };
-  }
-  const spec = withMember(stored?.spec, { name: identity, cluster, role });
-  const access = accessReader(spec, cluster)({ identity, labels: account?.metadata.labels ?? {} });
-  const createUser = call(
-    `Create the account of ${name}, with no role on other clusters`,
-    async (api) =>
-      void await api.client(ManagementService).createUser({
-        email: identity,
-        role: "None",
-        inheritAccess: true,
-      }),
-  );
-  const group = kindOf(identity) === "user" ? "user" : "serviceaccount";
-  return {
-    steps: [
-      stored
-        ? update(AccessPolicy, stored, { spec })
-        : creation(AccessPolicy, ACCESS_POLICY_ID, { spec }),
-      ...isNew ? [createUser] : [],
-    ],
-    notes: [
-      ROLE_HINTS[role] ?? "The change takes effect immediately, also for open streams.",
-      ...describeOtherAccess(access, account?.spec.role ?? "None", role)
-        .map((text) => `${name} still ${text}.`),
-      ...isNew ? describeCreation(stored?.spec, name) : [],
-      ...isNew ? ["Without SSO, send the new user a one-time link from the Access page."] : [],
-    ],
-    command: ctl(group, isNew ? "create" : "set-role", name, "--role", role, "--cluster", cluster),
-  };
 }
 
 /** Renders the tab. */
@@ -145,7 +95,7 @@ function Members(
         propose({
           title: `Remove ${nameOf(row.identity)} from ${cluster}`,
           verb: "Remove",
-          plan: (api) => planMember(api, cluster, row.identity, "None"),
+          plan: (api) => planMember(api, cluster, row.identity, row.member, "None"),
         }),
     },
   ];
@@ -208,7 +158,7 @@ function MemberDialog(
         onSubmit={() =>
           propose({
             title,
-            plan: (api) => planMember(api, cluster, identity, role),
+            plan: (api) => planMember(api, cluster, identity, row?.member, role),
             onDone: onClose,
           })}
       >

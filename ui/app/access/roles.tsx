@@ -5,12 +5,14 @@
 import { useState } from "react";
 import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { kindOf, nameOf } from "../../../resources/auth/names.ts";
+import type { Api } from "../../core/connection/api.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form, Select } from "../../core/parts/form.tsx";
 import { type Plan, usePropose } from "../../core/preview/proposal.ts";
 import { call } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
+import { findRoleConflicts } from "./role_plans.ts";
 
 /** A description of each assignable role. */
 export const ROLE_DESCRIPTIONS: Readonly<Record<string, string>> = {
@@ -42,7 +44,7 @@ export function RoleDialog(
   const isOwn = usePermissions().identity === identity;
   const [role, setRole] = useState(held);
   const name = nameOf(identity);
-  const plan = (): Plan => ({
+  const plan = async (api: Api): Promise<Plan> => ({
     steps: [
       call(
         `Change the role of ${name} from ${held} to ${role}`,
@@ -50,6 +52,7 @@ export function RoleDialog(
           void await api.client(ManagementService).updateUser({ email: identity, role }),
       ),
     ],
+    problems: await findRoleConflicts(api, identity, held, role),
     notes: [
       ROLE_DESCRIPTIONS[role] ?? "",
       isOwn
