@@ -17,6 +17,7 @@ import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import { ANNOTATION_MACHINE_LOCKED } from "../../../resources/labels.ts";
 import { describeUpgrade, isPending } from "../../../resources/machine/machine_upgrade.ts";
 import type { Tone } from "../../core/parts/badge.tsx";
+import { count } from "../../core/text/format.ts";
 import type { Health } from "../cluster/health.ts";
 
 /** One machine and its part in an upgrade. */
@@ -75,4 +76,13 @@ export function upgradeRows(
       ? row("free", "waiting", progress || planned.treatment)
       : row("free", "planned");
   });
+}
+
+/** Counts the machines that a plan upgrades, or else those that are up to date. */
+export function summarizeRows(rows: readonly Health[], isPlan: boolean): string {
+  const done = rows.filter(({ tone }) => tone === "running").length;
+  const skipped = rows.filter(({ word }) => word === "skipped").length;
+  return isPlan
+    ? `${count(rows.length - done - skipped, "machine")} to upgrade, control planes first`
+    : `${done} of ${count(rows.length, "machine")} up to date`;
 }

@@ -38,7 +38,7 @@ import { Page } from "../../core/parts/page.tsx";
 import { LongText, Table } from "../../core/parts/table.tsx";
 import { Code } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/proposal.ts";
-import { capitalize, count } from "../../core/text/format.ts";
+import { capitalize } from "../../core/text/format.ts";
 import { BlockedNotices, HealthBadge, NoCluster } from "../cluster/cluster_parts.tsx";
 import {
   clusterBreadcrumbs,
@@ -51,7 +51,7 @@ import { BootstrapManifests } from "../cluster/workloads_tab.tsx";
 import { ClusterProgress } from "../progress/cluster_progress.tsx";
 import { Gates } from "./gates.tsx";
 import { skipProposal, upgradeProposal } from "./upgrade_proposals.ts";
-import { type UpgradeRow, upgradeRows } from "./upgrade_rows.ts";
+import { summarizeRows, type UpgradeRow, upgradeRows } from "./upgrade_rows.ts";
 
 const TYPES = {
   named: [TalosUpgradeStatus, KubernetesUpgradeStatus, KubernetesRollout, KubernetesStatus],
@@ -209,14 +209,10 @@ function Machines(
     wanted.talosVersion,
     wanted.kubernetesVersion,
   ]);
-  const done = rows.filter(({ tone }) => tone === "running").length;
-  const skipped = rows.filter(({ word }) => word === "skipped").length;
   return (
     <Card
       title={isPlan ? "Plan" : "Machines"}
-      summary={isPlan
-        ? `${count(rows.length - done - skipped, "machine")} to upgrade, control planes first`
-        : `${done} of ${count(rows.length, "machine")} up to date`}
+      summary={summarizeRows(rows, isPlan)}
       flush={rows.length > 0}
     >
       {rows.length === 0
@@ -241,7 +237,7 @@ function SkipButton({ cluster, view, machine }: {
     (view(MachineSetNode).get(machine.id)?.metadata.annotations ?? {});
   return (
     <Button
-      label={isLocked ? "Include" : "Skip"}
+      label={isLocked ? "Resume" : "Skip"}
       kind="quiet"
       needs={clusterOperatorRole(cluster)}
       run={() => propose(skipProposal(machine, !isLocked))}
