@@ -9,7 +9,7 @@ import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:asse
 import type { Page } from "playwright-core";
 import { peekResource, putResource } from "../../lib/cosi/typed.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
-import { OperationRequestSchema } from "../../proto/gen/batuta/operations_pb.ts";
+import { RunRequestSchema } from "../../proto/gen/batuta/change_set_pb.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ANNOTATION_MACHINE_LOCKED } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
@@ -84,22 +84,23 @@ uiTest("machines join, are managed, and are removed", {}, async (ui, t) => {
     await apply(page, "Add to cluster");
     await ui.until("it is configured", () => third.config !== undefined);
   });
-  await t.step("lock, with a refusal before and one after the preview; unlock", async () => {
-    await choose(page, "Lock", [plane, worker, third], "ready");
-    await page.getByText("it is a control plane").waitFor();
-    await page.route("**/Lock", (route) => {
+  await t.step("skip, with a refusal before and one after the preview; resume", async () => {
+    await choose(page, "Skip", [plane, worker, third], "ready");
+    await page.getByText("no rollout goes on without a control plane").waitFor();
+    await page.route("**/Run", (route) => {
       const message = route.request().postDataBuffer()?.subarray(FRAME_HEADER_BYTES);
-      const { machine, dryRun } = fromBinary(OperationRequestSchema, message ?? new Uint8Array());
-      return machine === third.uuid && !dryRun ? route.abort() : route.continue();
+      const { operation, dryRun } = fromBinary(RunRequestSchema, message ?? new Uint8Array());
+      const isThird = operation.case === "rollout" && operation.value.target === third.uuid;
+      return isThird && !dryRun ? route.abort() : route.continue();
     });
-    await button(page, "Lock").click();
+    await button(page, "Skip").click();
     await page.getByText("1 of 2 applied").waitFor();
     await page.getByRole("region", { name: "No response" }).waitFor();
     await page.unrouteAll();
     await button(page, "Back").click();
     ok(isLocked());
-    await choose(page, "Unlock", [worker], "locked");
-    await apply(page, "Unlock");
+    await choose(page, "Resume", [worker], "locked");
+    await apply(page, "Resume");
     ok(!isLocked());
   });
   await t.step("reboot, although the cluster is paused", async () => {

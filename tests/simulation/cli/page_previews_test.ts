@@ -25,6 +25,7 @@ import { planJoin, planLabels, planRemoval } from "../../../ui/core/operations/w
 import { operationPlan, type ServerOperation } from "../../../ui/core/preview/operation.ts";
 import type { Plan, Proposal } from "../../../ui/core/preview/proposal.ts";
 import { creation, isWrite, removal, titleOf } from "../../../ui/core/preview/steps.ts";
+import { planSkips } from "../../../ui/core/operations/skip_plan.ts";
 import { NEXT } from "../rollouts/operations.ts";
 import { Disks } from "../world/disks.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
@@ -132,6 +133,16 @@ const OPERATIONS: readonly (readonly [string, Planner, RegExp])[] = [
     "rollout skip worker-1",
     (api, row) => skipProposal(row("worker-1"), true).plan(api),
     /worker-1/,
+  ],
+  [
+    "rollout skip worker-2",
+    (api, row) => planSkips(api, "Skip", [row("worker-2")]),
+    /go on without worker-2/,
+  ],
+  [
+    "rollout skip cp-1",
+    (api, row) => planSkips(api, "Skip", [row("cp-1")]),
+    /without a control plane/,
   ],
   [
     "rollout undo one",

@@ -61,7 +61,8 @@ uiTest("a cluster is upgraded in the browser", { machines: 2, cluster: true }, a
     await act("Skip");
     await page.getByText("is at Talos 1.13.9").waitFor();
     deepStrictEqual(versions(), ["v1.13.9", "v1.12.11"]);
-    await act("Include");
+    await button(page.getByRole("row"), "Resume").click();
+    await confirmPreview(page);
     await untilFailed();
     await act("Reboot anyway");
     deepStrictEqual(

@@ -2,14 +2,12 @@
 
 /** Previews the verbs of `batuta ctl rollout`. The server decides their effects. @module */
 
-import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { sh } from "../../../lib/base/shell.ts";
 import { listedNames } from "../../../lib/base/words.ts";
-import { PreviewReplySchema } from "../../../proto/gen/batuta/preview_pb.ts";
 import { commandOfVerb, type VerbRequest } from "../../../resources/rollout/verbs.ts";
 import type { Api } from "../../core/connection/api.ts";
-import { operationPlan } from "../../core/preview/operation.ts";
+import { joinPlans, operationPlan } from "../../core/preview/operation.ts";
 import type { Plan, Proposal } from "../../core/preview/proposal.ts";
 import { parseDurationField } from "./duration_field.ts";
 
@@ -38,25 +36,6 @@ export function verbProposal(
       const [first, second] = plans;
       return first && !second ? first : joinPlans(plans);
     },
-  };
-}
-
-function joinPlans(plans: readonly Plan[]): Plan {
-  const previews = plans.flatMap(({ preview }) => preview ?? []);
-  return {
-    steps: plans.flatMap(({ steps }) => steps),
-    problems: plans.flatMap(({ problems = [] }) => problems),
-    basis: plans.flatMap(({ basis = [] }) => basis),
-    command: plans.map(({ command }) => command).join("\n"),
-    preview: create(PreviewReplySchema, {
-      complete: previews.every(({ complete }) => complete),
-      actions: previews.flatMap(({ actions }) => actions),
-      problems: previews.flatMap(({ problems }) => problems),
-      effects: previews.flatMap(({ effects }) => effects),
-      risks: previews.flatMap(({ risks }) => risks),
-      installDisks: Object.assign({}, ...previews.map(({ installDisks }) => installDisks)),
-    }),
-    independent: true,
   };
 }
 

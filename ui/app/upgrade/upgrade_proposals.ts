@@ -36,12 +36,12 @@ export function preChecks(api: Api, id: string, newVersion: string) {
   });
 }
 
-/** Skips or includes a worker by locking or unlocking it. Upgrades skip locked workers. */
+/** Skips or resumes a worker by locking or unlocking it. Upgrades skip locked workers. */
 export function skipProposal(
   { id, name }: { readonly id: string; readonly name: string },
   isSkipped: boolean,
 ): Proposal {
-  return verbProposal(`${isSkipped ? "Skip" : "Include"} ${name}`, [{
+  return verbProposal(`${isSkipped ? "Skip" : "Resume"} ${name}`, [{
     verb: isSkipped ? "skip" : "resume",
     target: id,
   }]);

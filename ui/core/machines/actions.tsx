@@ -46,11 +46,12 @@ const MACHINE_ACTIONS: readonly ActionDefinition[] = [
   { label: "Add to cluster", when: isOutside, isOfServer: true },
   { label: "Reboot", only: CONNECTED, keywords: "restart" },
   {
-    label: "Lock",
+    label: "Skip",
+    keywords: "lock rollout",
     when: (row) => isMember(row) && !row.isLocked,
     only: ["that are workers and not locked", (row) => row.role === "worker" && !row.isLocked],
   },
-  { label: "Unlock", when: (row) => row.isLocked },
+  { label: "Resume", when: (row) => row.isLocked, keywords: "unlock rollout" },
   { label: "Cancel reboot", when: (row) => row.isRebootRequested },
   {
     label: "Cordon",

@@ -48,8 +48,6 @@ const OPERATIONS = {
   "Return to service": { method: "returnToService", words: ["return-to-service", "--no-wait"] },
   "Shut down": { method: "shutdown", words: ["shutdown"] },
   "Power on": { method: "powerOn", words: ["power-on", "--no-wait"] },
-  "Lock": { method: "lock", group: "rollout", words: ["skip"] },
-  "Unlock": { method: "unlock", group: "rollout", words: ["resume"] },
   "Replace": { method: "replace", words: ["replace", "--no-wait"], weight: "dataLoss" },
   "Cancel replacement": { method: "cancelReplacement", words: ["replace", "--cancel"] },
   "Remove from cluster": WIPE,

@@ -18,12 +18,19 @@ import { Text } from "../parts/text.tsx";
 import { count, formatList } from "../text/format.ts";
 import { type Choices, findOverride, planCalls, type Verb } from "./call_plan.ts";
 import { DisksForm, JoinForm, LabelForm, OutOfServiceForm, ReplaceForm } from "./forms.tsx";
+import { planSkips } from "./skip_plan.ts";
 import { planRemoval } from "./write_plans.ts";
 import { Badge } from "../parts/badge.tsx";
 import { OVERRIDE_LABELS } from "../preview/button_names.ts";
 
 /** The button label of a machine action. */
-export type MachineActionName = Verb | "Label" | "Add to cluster" | "Remove from server";
+export type MachineActionName =
+  | Verb
+  | "Skip"
+  | "Resume"
+  | "Label"
+  | "Add to cluster"
+  | "Remove from server";
 
 function formOf(
   actionName: MachineActionName,
@@ -86,7 +93,9 @@ export function StartMachineAction(
     if (Ask !== undefined) return;
     onClose();
     if (actionName === "Remove from server") preview((api) => planRemoval(api, rows));
-    else if (actionName !== "Label" && actionName !== "Add to cluster") {
+    else if (actionName === "Skip" || actionName === "Resume") {
+      preview((api) => planSkips(api, actionName, rows));
+    } else if (actionName !== "Label" && actionName !== "Add to cluster") {
       previewCalls(actionName, {});
     }
   }, [actionName]);

@@ -2,12 +2,13 @@
 
 /** Plans an operation whose changes the server computes: a scaling, an upgrade or a revert. @module */
 
-import type { MessageInitShape } from "@bufbuild/protobuf";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import {
   ChangeSetService,
   type RunRequestSchema,
 } from "../../../proto/gen/batuta/change_set_pb.ts";
+import { PreviewReplySchema } from "../../../proto/gen/batuta/preview_pb.ts";
 import { errorCodeOfStatus } from "../../../lib/rpc/grpc/status.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import type { Api } from "../connection/api.ts";
@@ -64,6 +65,26 @@ export async function operationPlan(
       ...preview?.actions.flatMap(({ ref }) => ref ?? []) ?? [],
       ...changed.flatMap(({ ref, outcome }) => ref && outcome !== "deleted" ? ref : []),
     ],
+  };
+}
+
+/** One plan of several operations that do not depend on each other. */
+export function joinPlans(plans: readonly Plan[]): Plan {
+  const previews = plans.flatMap(({ preview }) => preview ?? []);
+  return {
+    steps: plans.flatMap(({ steps }) => steps),
+    problems: plans.flatMap(({ problems = [] }) => problems),
+    basis: plans.flatMap(({ basis = [] }) => basis),
+    command: plans.map(({ command }) => command).join("\n"),
+    preview: create(PreviewReplySchema, {
+      complete: previews.every(({ complete }) => complete),
+      actions: previews.flatMap(({ actions }) => actions),
+      problems: previews.flatMap(({ problems }) => problems),
+      effects: previews.flatMap(({ effects }) => effects),
+      risks: previews.flatMap(({ risks }) => risks),
+      installDisks: Object.assign({}, ...previews.map(({ installDisks }) => installDisks)),
+    }),
+    independent: true,
   };
 }
 
