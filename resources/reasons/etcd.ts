@@ -82,8 +82,7 @@ export const EtcdReason = defineReasons({
       "The data of an etcd member differs from that of the others. Batuta never disarms " +
       "this alarm.",
     remedies: [{
-      description:
-        "Remove the machine that the alarm names from the cluster, without a drain, and check its disk and memory. Then run `talosctl etcd alarm disarm`.",
+      ...Fitted.removeCorrupt,
       loss: { loss: "disk", loses: "the local volumes of that machine" },
     }],
   },

@@ -38,6 +38,7 @@ const DESCRIPTIONS = {
   regainQuorum: "Power on the control planes that are down. If they are lost for good, recover etcd from a survivor, or restore a backup.",
   completeControlPlane: "Bring these control planes back, or replace them.",
   freeEtcdSpace: "Compact and defragment etcd. If that frees no space, raise its quota.",
+  removeCorrupt: "Remove the machine that the alarm names from the cluster, without a drain, and check its disk and memory. Then run `talosctl etcd alarm disarm`.",
   resolveDifferences: "Take back the machines that have joined since the backup, and decide about each cordoned node.",
   confirmInstallations: "Confirm the pending installations.",
   forgetMissing: "If no control plane has joined since the backup, continue without the missing machines.",

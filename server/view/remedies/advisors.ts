@@ -46,7 +46,7 @@ import {
 import { fixKubelets } from "./failing_kubelets.ts";
 import { relieveNode } from "./node_pressure.ts";
 import { adviseOverdue } from "./overdue.ts";
-import { completeControlPlane, freeEtcdSpace, regainQuorum } from "./etcd.ts";
+import { completeControlPlane, freeEtcdSpace, regainQuorum, removeCorrupt } from "./etcd.ts";
 import { confirmInstallations, forgetMissing, resolveDifferences } from "./server_restore.ts";
 import {
   rebootAnyway,
@@ -184,6 +184,7 @@ export function createAdvisors(
     regainQuorum,
     completeControlPlane,
     freeEtcdSpace,
+    removeCorrupt,
     resolveDifferences,
     confirmInstallations,
     forgetMissing,

@@ -3,6 +3,7 @@
 /** The remedies for etcd. @module */
 
 import { staysFull } from "../../../controllers/safety/etcd/database_size.ts";
+import { ctl } from "../../../lib/base/shell.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
@@ -11,9 +12,15 @@ import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import {
   EtcdDatabaseStatus,
   EtcdDefragmentationStatus,
+  NOSPACE,
 } from "../../../resources/cluster/etcd_database.ts";
 import { printTime } from "../../../resources/maintenance/pause.ts";
-import { commandRemedy, manualRemedy, type Remedy } from "../../../resources/reasons/remedy.ts";
+import {
+  commandRemedy,
+  manualRemedy,
+  NO_LOSS,
+  type Remedy,
+} from "../../../resources/reasons/remedy.ts";
 import { findQuorumLoss } from "../fleet/quorum.ts";
 import { isConnected, type Row } from "../fleet/row.ts";
 import { checkSilent, powerCycle, powerOn } from "./machines.ts";
@@ -96,4 +103,26 @@ export function freeEtcdSpace({ reader, cluster }: Situation): Remedy[] {
     { loss: "availability", loses: "each control plane in turn, for one reboot" },
   );
   return staysFull(results, databases) ? [raiseQuota] : [defragment, raiseQuota];
+}
+
+/** The alarm outlives its member, so after the removal it names no machine. */
+export function removeCorrupt({ reader, cluster }: Situation): Remedy[] {
+  const alarms = (peekResource(reader, EtcdDatabaseStatus, cluster)?.spec.alarms ?? [])
+    .filter(({ type }) => type !== NOSPACE);
+  const machines = alarms.flatMap(({ machine }) => reader.findMachine(machine) ?? []);
+  const disarm = "run `talosctl etcd alarm disarm`";
+  if (machines.length === 0) {
+    const description =
+      `If \`talosctl etcd members\` no longer lists the member that the alarm names, ${disarm}. ` +
+      "Otherwise remove that member's machine first.";
+    return [manualRemedy(description, "manual", NO_LOSS)];
+  }
+  const names = namesOf(...machines);
+  const skipDrain = ctl("cluster", "set", cluster, "--drain", "none");
+  const remove = ctl("cluster", "scale", cluster, "--remove", machines.map(({ id }) => id).join());
+  const description =
+    `Remove ${names} without a drain, which the alarm would block: \`${skipDrain}\`, then \`${remove}\`. ` +
+    `Then ${disarm}, set \`--drain\` back, and check the disk and memory of ${names}.`;
+  const loses = `the local volumes of ${names}`;
+  return [manualRemedy(description, "manual", { loss: "disk", loses }, machines)];
 }

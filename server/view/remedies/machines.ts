@@ -7,13 +7,8 @@ import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
-import {
-  etcdFaultOf,
-  isEtcdMember,
-  isEtcdRunning,
-} from "../../../controllers/safety/etcd/etcd_health.ts";
+import { etcdFaultOf, isEtcdMember } from "../../../controllers/safety/etcd/etcd_health.ts";
 import { sh } from "../../../lib/base/shell.ts";
-import { MachineDiagnosis } from "../../../resources/machine/machine_diagnosis.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import type { DeclaredRemedy } from "../../../resources/reasons/advice.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
@@ -36,6 +31,7 @@ import { replaceMachines } from "./membership.ts";
 import { MAX_COMMANDS, namesOf, type Situation } from "./situation.ts";
 import { listFailingKubelets } from "./failing_kubelets.ts";
 import { fixFailedChecks } from "./failed_checks.ts";
+import { reconnectEtcd, restoreOnlyControlPlane } from "./control_planes.ts";
 
 function isDown(machine: Row): boolean {
   return !isConnected(machine) || !(machine.flags & MachineFlag.READY);
@@ -57,10 +53,11 @@ export async function repairMachines(situation: Situation): Promise<Remedy[]> {
       machines: situation.machines.filter((one) => !isDown(one)),
     }),
     ...withoutEtcd.map(fixEtcd),
-    ...others.machines.filter((machine) => isPartitioned(situation, machine)).map(reconnectEtcd),
+    ...reconnectEtcd(others),
     ...restart(others),
     ...skipWorkers(down),
     ...await replaceMachines({ ...down, machines: lost }),
+    ...restoreOnlyControlPlane({ ...down, machines: lost }),
   ];
 }
 
@@ -81,23 +78,6 @@ function fixEtcd(machine: Row): Remedy {
     "It must reach the other control planes on TCP port 2380. " +
     "If etcd's log reports corrupt data, replace the machine.";
   return manualRemedy(description, "fixEtcd", NO_LOSS, [machine]);
-}
-
-/** Whether a member's etcd runs, and does not see the leader that the others have. */
-function isPartitioned({ reader }: Situation, machine: Row): boolean {
-  const member = peekResource(reader, ClusterMachineStatus, machine.id);
-  return member !== undefined && isEtcdRunning(member) &&
-    peekResource(reader, MachineDiagnosis, machine.id)?.spec.lacksEtcdLeader === true &&
-    hasQuorumWithout(reader, machine);
-}
-
-function reconnectEtcd(machine: Row): Remedy {
-  const description =
-    `Restore the network between ${
-      namesOf(machine)
-    } and the other control planes (TCP port 2380). ` +
-    "They have a quorum, and its etcd runs but does not see their leader.";
-  return manualRemedy(description, "restoreNetwork", NO_LOSS, [machine]);
 }
 
 /** The same for the control planes, unless they are only rebooting. */

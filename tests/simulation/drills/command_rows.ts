@@ -229,6 +229,10 @@ export const FOLLOWED_ELSEWHERE: ReadonlyMap<RegExp, string> = new Map([
   [/^rollout approve fleet\//, "gitops/staged_patches_test.ts"],
   [/^cluster (recover|defragment) /, "simulation/drills/etcd_test.ts"],
   [/^cluster readopt \S+$/, "simulation/drills/server_test.ts"],
+  [
+    /^cluster (set \S+ --drain none$|scale \S+ --remove )/,
+    "simulation/drills/first_advice_test.ts",
+  ],
   [/^cluster upgrade /, "simulation/drills/after_upgrade_test.ts"],
   [/^cluster set \S+ --reboot-anyway /, "simulation/drills/operations_test.ts"],
   [/^machine uncordon /, "simulation/drills/operations_test.ts"],

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // Drills in which the usual first advice would be useless or impossible.
 
-import { doesNotMatch, match } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, match, ok } from "node:assert/strict";
 import { Disks } from "../world/disks.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
+import { listFaults } from "../world/health.ts";
 import { takeManualStep } from "../world/manual_steps.ts";
 import { drill, type Staging } from "./drill.ts";
 
@@ -18,6 +19,15 @@ drill("a control plane reaches the server, but not its peers", (fixture) => {
     return true;
   });
   fixture.requireInTheEnd("is not rebooted", () => machine.boots === boots);
+}, ONE_STEP);
+
+drill("all control planes reach the server, but not each other", (fixture) => {
+  const { controlPlanes } = fixture.site;
+  fixture.isolate("cp-1", "cp-2", "cp-3");
+  fixture.repairs.set("restoreNetwork", () => {
+    for (const machine of controlPlanes) machine.isolatedUntilMs = 0;
+    return true;
+  });
 }, ONE_STEP);
 
 drill("the CNI of a worker hangs", async (fixture) => {
@@ -102,4 +112,39 @@ Deno.test("a new worker has an operating system on its only disk", async () => {
   match(await fixture.ctl("explain one"), /Remedy 1: +Give spare-1 an empty disk/);
   takeManualStep(fixture, "emptyDisk", [machine.id]);
   await fixture.site.until("the worker runs pods", () => machine.isServing);
+});
+
+Deno.test("etcd raises the alarm CORRUPT", async () => {
+  await using fixture = await startFixture({ workers: 1, spares: 0 });
+  const { world, losses, size } = fixture;
+  const machine = fixture.machine("cp-2");
+  ok(machine.member);
+  world.databases.alarms.set("CORRUPT", { memberId: machine.member.id, sinceMs: world.nowMs });
+  await fixture.wait(3);
+  losses.erasable.add(machine.id);
+  losses.acceptsOutage = true;
+  size.controlPlanes--;
+  const advice = await fixture.ctl("explain one");
+  for (const [, command = ""] of advice.matchAll(/`batuta ctl (.*?)`/g)) await fixture.ctl(command);
+  await fixture.wait(3);
+  deepStrictEqual([machine.config, listFaults(fixture)], [undefined, [
+    "etcd has the alarm CORRUPT",
+  ]]);
+  match(await fixture.ctl("explain one"), /Remedy 1: +If .* no longer lists .* alarm disarm/);
+});
+
+Deno.test("the only control plane is dead, and its cluster has a backup", async () => {
+  await using fixture = await startFixture({ controlPlanes: 1, workers: 1, spares: 0 });
+  await fixture.ctl("backup create one");
+  fixture.powerOff("worker-1");
+  await fixture.wait(3);
+  doesNotMatch(await fixture.ctl("explain one"), /restore the last backup/);
+  fixture.machine("worker-1").switchOn();
+  await fixture.wait(3);
+  fixture.kill("cp-1");
+  await fixture.wait(3);
+  match(
+    await fixture.ctl("explain one"),
+    /Remedy 1: +Power on .*Remedy 2: +If cp-1 is lost for good, restore the last backup/s,
+  );
 });
