@@ -7,6 +7,6 @@ const WORKERS: Readonly<Record<string, () => Promise<unknown>>> = {
   lab: () => import("./lab/fleet/worker.ts"),
 };
 
-const worker = "WorkerGlobalScope" in globalThis ? WORKERS[globalThis.name] : undefined;
+const worker = "WorkerGlobalScope" in globalThis ? WORKERS[self.name] : undefined;
 if (worker !== undefined) await worker();
 else if (import.meta.main) await (await import("./cli/program.ts")).run(Deno.args);

@@ -67,7 +67,10 @@ export function createJsonChannel(port: number, sign: ChannelOptions["sign"]): C
     const response = await fetch(`http://127.0.0.1:${port}/api/v1${route}`, {
       client,
       method: body === null ? "GET" : "POST",
-      headers: [["content-type", "application/json"], ...signed.map((entry) => entry.map(String))],
+      headers: [
+        ["content-type", "application/json"],
+        ...signed.map(([name, value]): [string, string] => [name, String(value)]),
+      ],
       body,
       signal: AbortSignal.any([closed.signal, ...options.signal ? [options.signal] : []]),
     });

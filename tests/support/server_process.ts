@@ -263,7 +263,10 @@ async function startRun(
   return { child, reading };
 }
 
-async function readLines(stream: ReadableStream<Uint8Array>, lines: string[]): Promise<void> {
+async function readLines(
+  stream: ReadableStream<Uint8Array<ArrayBuffer>>,
+  lines: string[],
+): Promise<void> {
   let rest = "";
   for await (const text of stream.pipeThrough(new TextDecoderStream())) {
     const parts = (rest + text).split("\n");
