@@ -172,14 +172,21 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
         return create(ApplyChangesReplySchema, { plan, failure });
       }
       if (fingerprint !== "" && fingerprint !== plan.fingerprint && writes.steps.length > 0) {
-        const text = "Cannot apply the changes: their plan has changed since it was reviewed; " +
-          "nothing was written, so review the new plan";
-        const failure = problemOf(0, new CodedError("aborted", text));
+        const failure = problemOf(0, planChanged());
         return create(ApplyChangesReplySchema, { plan, failure });
       }
       return create(ApplyChangesReplySchema, { plan, ...await write(writes, requester) });
     },
   };
+}
+
+/** The refusal of changes whose fingerprint is not the reviewed one. */
+export function planChanged(): CodedError {
+  return new CodedError(
+    "aborted",
+    "Cannot apply the changes: their plan has changed since it was reviewed; " +
+      "nothing was written, so review the new plan",
+  );
 }
 
 /** A change that must wait for the end of an adoption has the effects of that time: a removal wipes. */

@@ -5,10 +5,12 @@
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { draftOf, newMetadata } from "../../../lib/cosi/typed.ts";
 import type { Operation } from "../../../proto/gen/batuta/progress_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { MachineInstallDiskConfig } from "../../../resources/machine/installation.ts";
 import { unacknowledgedOf } from "../../../resources/risk/risk.ts";
+import { verbProposal } from "../../../ui/app/cluster/verb_proposals.ts";
 import { patchSwitch } from "../../../ui/app/configuration/patch_proposals.ts";
 import { proposalOfOffer } from "../../../ui/app/progress/action_proposals.ts";
 import { reasonOf, statusWordOf } from "../../../ui/core/fleet/row.ts";
@@ -210,4 +212,22 @@ scenario("a machine that is out of service shows that it is off", async (fixture
   const row = await readRow(fixture, "worker-1");
   strictEqual(statusWordOf(row), "disconnected");
   match(reasonOf(row), /out of service: fan.*(?:not connected|powered off)/);
+});
+
+scenario("a confirmed undo takes back no upgrade that began after its preview", async (fixture) => {
+  const previewUndo = () => previewOf(fixture, verbProposal("", [{ verb: "undo", target: "one" }]));
+  const talos = () => fixture.site.list(Cluster)[0]?.spec.talosVersion;
+  const before = talos();
+  await fixture.patch("tuning", GOOD);
+  await fixture.wait(15);
+  const ofPatch = await previewUndo();
+  match(sentencesOf(fixture, ofPatch).join(), /Undoes .*tuning/);
+  await fixture.ctl(`cluster upgrade one --talos ${NEXT.talos} --no-wait`);
+  await fixture.wait(0.5);
+  await rejects(confirm(fixture, ofPatch), /changed since it was reviewed/);
+  strictEqual(talos(), NEXT.talos);
+  const ofUpgrade = await previewUndo();
+  await fixture.wait(0.5);
+  await confirm(fixture, ofUpgrade);
+  strictEqual(talos(), before);
 });
