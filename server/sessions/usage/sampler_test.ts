@@ -17,10 +17,10 @@ const NO_USAGE: ReadonlyMap<string, number> = new Map();
 const NO_ARCHIVE: UsageArchive = { load: () => [], save: () => {}, removeExcept: () => {} };
 
 /** The replies of a machine with 4 processors, of which one is busy, after `seconds` of uptime. */
-function repliesAfter(seconds: number, bootTime: bigint) {
+function repliesAfter(seconds: number, bootTime: bigint, available: bigint) {
   const grown = (perSecond: number) => BigInt(Math.round(seconds * perSecond));
   const statuses = ["SANDBOX_READY", "CONTAINER_RUNNING", "CONTAINER_RUNNING", "SANDBOX_READY"];
-  const mount = { filesystem: "/dev/sda6", size: 100n, available: 40n };
+  const mount = { filesystem: "/dev/sda6", size: 100n, available };
   return {
     systemStat: {
       bootTime,
@@ -57,7 +57,13 @@ function fleetOf(machines: number, size = machines, archive = NO_ARCHIVE, clock 
     }];
   }));
   const byCluster = Map.groupBy(members.values(), ({ cluster }) => cluster);
-  const world = { calls: 0, bootMs: clock.nowMs() - 1000, life: "first", percents: NO_USAGE };
+  const world = {
+    calls: 0,
+    bootMs: clock.nowMs() - 1000,
+    life: "first",
+    percents: NO_USAGE,
+    freeBytes: 40n,
+  };
   const [offline, failing] = [new Set<string>(), new Set<string>()];
   const clientOf = (id: string) =>
     new Proxy({}, {
@@ -70,6 +76,7 @@ function fleetOf(machines: number, size = machines, archive = NO_ARCHIVE, clock 
         const reply = repliesAfter(
           (clock.nowMs() - bootMs) / 1000,
           BigInt(Math.floor(bootMs / 1000)),
+          world.freeBytes,
         );
         const init = { messages: [reply[method]] };
         return Promise.resolve(create(MachineService.method[method].output, init as object));
@@ -285,5 +292,15 @@ Deno.test("the background samples report how full /var is", async () => {
   await using fleet = fleetOf(2);
   fleet.offline.add("m1");
   await fleet.clock.pass(5 * MINUTE_MS);
+  deepStrictEqual([...fleet.world.percents], [["m0", 60]]);
+});
+
+Deno.test("a /var that was nearly full is read again within two minutes", async () => {
+  await using fleet = fleetOf(1);
+  fleet.world.freeBytes = 0n;
+  await fleet.clock.pass(2 * MINUTE_MS);
+  deepStrictEqual([...fleet.world.percents], [["m0", 100]]);
+  fleet.world.freeBytes = 40n;
+  await fleet.clock.pass(2 * MINUTE_MS);
   deepStrictEqual([...fleet.world.percents], [["m0", 60]]);
 });

@@ -10,13 +10,15 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineVarUsage } from "../../../resources/machine/machine_problems.ts";
 
 /** The warning begins before the kubelet's eviction at 85%, and ends lower, so that it does not flap. */
-const PERCENT = { watched: 70, cleared: 77, warned: 80 };
+const PERCENT = { watched: 70, cleared: 77, warned: 80, critical: 90 };
 
-/** The usage of `/var` is read this often; from 70% on, six times as often. @limit Machines */
+/** The usage of `/var` is read this often; from 70% on, six times as often; from 90% on, every minute. @limit Machines */
 export const VAR_SAMPLE_MS = 30 * 60_000;
 
 /** The time between two samples. The reply lists every mount of every pod, so it is rarely asked for. */
 export function varIntervalMs(percent: number | undefined): number {
+  // Somebody is probably freeing space, and waits for the problem to end.
+  if (percent !== undefined && percent >= PERCENT.critical) return 0;
   return percent === undefined || percent >= PERCENT.watched ? VAR_SAMPLE_MS / 6 : VAR_SAMPLE_MS;
 }
 
