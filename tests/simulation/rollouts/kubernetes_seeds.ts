@@ -10,6 +10,7 @@
  * @module
  */
 
+import { ClusterProbeStatus } from "../../../resources/config/config_verification.ts";
 import { minorOf } from "../../../controllers/kubernetes/upgrade/order.ts";
 import type { Program } from "../../../lab/kubernetes/flags.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
@@ -142,7 +143,7 @@ function checkSkew(world: World): void {
   }
 }
 
-/** The user reverts a failed upgrade. All components must then reach one version. */
+/** The user reverts an upgrade that has failed, or that no pod could test. All must then run one version. */
 async function rest(site: RolloutSite): Promise<void> {
   const { world } = site;
   const endMs = world.nowMs + REST_MS;
@@ -150,7 +151,9 @@ async function rest(site: RolloutSite): Promise<void> {
     await site.step();
     const { version, activity, error, reason } = world.get(KubernetesRollout).spec;
     const wanted = world.get(Cluster).spec.kubernetesVersion;
-    if (error !== "" && wanted !== version) {
+    const probes = peekResource(world.state, ClusterProbeStatus, CLUSTER)?.spec;
+    const isUntested = probes?.upgrades.some(({ untested }) => untested);
+    if ((error !== "" || isUntested) && wanted !== version) {
       await site.user.requestVersion("kubernetesVersion", version);
     }
     const isUpgraded = listRunning(world).every((each) => each.version === wanted);
