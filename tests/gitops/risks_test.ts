@@ -142,7 +142,7 @@ async function changeSubnet(site: Site): Promise<void> {
   const { out: explained } = await site.ctl(`explain cluster ${CLUSTER}`);
   const [, undo] = /Remedy 1: +Undo .*"net"\.\n +batuta ctl (.*)/.exec(explained) ?? [];
   ok(undo, explained);
-  match(explained, new RegExp(`Remedy 2: .*\n +batuta ctl rollout approve ${id}`));
+  match(explained, new RegExp(`Remedy 3: .*\n +batuta ctl rollout approve ${id}`));
   match((await site.ctl(`cluster status ${CLUSTER}`)).out, /service subnet changes/);
   const { preview } = await planChanges(admin.channel, [deleteChange(refOf(ConfigPatch, "net"))]);
   deepEqual([preview?.effects, preview?.risks], [[], []], "no machine has the patch");
