@@ -25,6 +25,7 @@ import {
 import { startSecured } from "../support/secured_server.ts";
 
 const ERROR = "<b>no</b> bücket\r\nBcc: x@example.org\r\n.\r\n";
+const REMEDY = "Fix the cause that the error names, and take a backup.";
 const SHOWN = "<b>no</b> bücket Bcc: x@example.org .";
 const EMAIL = { type: "email", from: "batuta@example.org", to: ["ops@example.org"] };
 
@@ -76,7 +77,11 @@ Deno.test("Alertmanager holds an alert from its start to its resolution", {
     instance: new URL(site.url).host,
     label_example_org_env: "prod",
   });
-  deepEqual(annotations, { summary: "cluster one: an etcd backup failed", description: SHOWN });
+  deepEqual(annotations, {
+    summary: "cluster one: an etcd backup failed",
+    description: SHOWN,
+    remedies: REMEDY,
+  });
   const { problems: [problem] } = await site.client.list({ problems: true });
   deepEqual([problem?.alert?.event, problem?.targets], ["BackupFailed", ["ops"]]);
   await removeResource(site.state, EtcdBackupStatus, "one");
@@ -116,7 +121,14 @@ Deno.test("an SMTP server receives plain text over STARTTLS, TLS or an explicit 
   const title = "[warning] cluster one: an etcd backup failed";
   deepEqual([recipients, headers["Subject"], headers["Bcc"]], [EMAIL.to, title, undefined]);
   match(headers["Content-Type"] ?? "", /^text\/plain/);
-  deepEqual(text.trim().split(/\r?\n/), [title, `- ${SHOWN}`, "", `${site.url}/ui/clusters/one`]);
+  deepEqual(text.trim().split(/\r?\n/), [
+    title,
+    `- ${SHOWN}`,
+    `Remedy 1: ${REMEDY}`,
+    "For the steps that fit now, run: batuta ctl explain one",
+    "",
+    `${site.url}/ui/clusters/one`,
+  ]);
 });
 
 Deno.test("only Admins manage targets, whose credentials nobody can read", async () => {

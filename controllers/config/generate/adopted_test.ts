@@ -104,7 +104,7 @@ Deno.test("each secret of a partly migrated cluster stays where its node has it"
   deepStrictEqual([...plan.secrets], []);
 });
 
-Deno.test("a cluster of Talos 1.14 may keep its CA and its service account key in v1alpha1", () => {
+Deno.test("an adoption leaves a CA and a service account key of Talos 1.14 in v1alpha1", () => {
   const old = (role: MachineType) => Object(parseDocuments(configOf(role, 13))[0]?.value.cluster);
   const { ca, serviceAccount } = old("controlplane");
   const plan = adopt(
@@ -122,7 +122,11 @@ Deno.test("a cluster of Talos 1.14 may keep its CA and its service account key i
     [SETTINGS.endpoint.key]: "https://new.example",
     [SETTINGS.issuer.key]: ENDPOINT,
   };
-  deepStrictEqual(risksOf(plan, { annotations }), []);
+  // The issuer stays. But Talos reads it for such a key only from the endpoint in v1alpha1.
+  deepStrictEqual(risksOf(plan, { annotations }), [
+    "refused: KubeServiceAccountConfig is missing, and so is cluster.controlPlane.endpoint: " +
+    "the control plane does not start after its next reboot",
+  ]);
 });
 
 Deno.test("an etcd key that the server would rename stops the adoption", () => {
