@@ -191,11 +191,9 @@ uiTest(
       await runInstead(ui, page);
       strictEqual(maintenance()?.pause?.reason, ODD_TEXT);
       // The command's pause ends later than the previewed one, and a pause is never shortened.
-      await button(preview(page), "Apply").click();
-      await preview(page).getByText("No changes to apply.").waitFor();
-      await button(preview(page), "Cancel").click();
-      await button(page, "Preview").click();
+      const until = maintenance()?.pause?.until;
       await confirmPreview(page);
+      deepStrictEqual(maintenance()?.pause?.until, until);
       const notice = page.getByText(/paused by \S+ until 2.*<b>it's<\/b>/);
       ok(!(await notice.innerText()).includes("\u202e"));
       await button(page, "Resume").click();
