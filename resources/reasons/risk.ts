@@ -64,8 +64,8 @@ export const RiskReason = defineReasons({
   ),
   ImmutableSettingChanged: risk(
     "The change replaces a setting on which a running cluster depends, such as its service subnet.",
-    Fitted.undoWaitingConfig,
     "Restore the previous value.",
+    Fitted.undoWaitingConfig,
     approve("Approve the risk, if you migrate the cluster yourself."),
   ),
   NodeIdentityChanged: risk(

@@ -140,7 +140,7 @@ async function changeSubnet(site: Site): Promise<void> {
       ),
   );
   const { out: explained } = await site.ctl(`explain cluster ${CLUSTER}`);
-  const [, undo] = /Remedy 1: +Undo .*"net"\.\n +batuta ctl (.*)/.exec(explained) ?? [];
+  const [, undo] = /Remedy 2: +Undo .*"net"\.\n +batuta ctl (.*)/.exec(explained) ?? [];
   ok(undo, explained);
   match(explained, new RegExp(`Remedy 3: .*\n +batuta ctl rollout approve ${id}`));
   match((await site.ctl(`cluster status ${CLUSTER}`)).out, /service subnet changes/);
