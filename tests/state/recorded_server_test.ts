@@ -78,7 +78,11 @@ async function checkRecords(recording: Recording, ctl: (...args: string[]) => Pr
   const history = parse(await ctl("history", "--limit", "0", "-o", "yaml"));
   deepStrictEqual(history.slice(-changes.length), changes);
   if (!recording.has("extra/events.json")) return;
-  const recorded = JSON.parse(recording.read("extra/events.json"));
+  // The text of a change is not stored, and this one has new words.
+  const recorded = JSON.parse(
+    recording.read("extra/events.json")
+      .replace(/ returned (\S+) to service/, " requested the return of $1 to service"),
+  );
   const listed = JSON.parse(await ctl("events", "--limit", "0", "-o", "json"));
   ok(recorded.length > 0, "the recording has events");
   deepStrictEqual(listed.slice(0, recorded.length), recorded);
