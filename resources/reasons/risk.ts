@@ -33,7 +33,7 @@ export const RiskReason = defineReasons({
     "The installation would overwrite a disk that holds data, or may hold data.",
     Fitted.selectInstallDisk,
     Fitted.emptyDisk,
-    approve("Approve the risk, if nobody needs the data."),
+    approve("Approve the risk, if the data on the disk can be erased."),
   ),
   BootableDiskRemains: risk(
     "Another disk than the install disk has a boot loader, and Talos does not change the boot order. This risk only warns.",
