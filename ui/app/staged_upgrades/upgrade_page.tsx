@@ -33,8 +33,8 @@ function Status({ spec: { phase, code, message, settings } }: { spec: StagedUpgr
     return (
       <Notice tone="attention" title={title}>
         {settings?.change
-          ? `No further machine gets the change. Undo ${
-            settings.change.gitSource ? "the commit" : "it"
+          ? `No further machine gets the change. ${
+            settings.change.gitSource ? "Revert the commit" : "Undo it"
           }, or fix the cause and resume.`
           : "No further step starts. Fix or skip the failed clusters, and then resume."}{" "}
         <HelpLink to="clusters/staged-upgrades#failures" />
