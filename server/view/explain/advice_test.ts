@@ -6,10 +6,12 @@ import { about, type Reason } from "../../../lib/base/reason.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
+import type { Row } from "../fleet/row.ts";
 import { groupProblems } from "./problems.ts";
 import { idOf, StagedCluster } from "./testing_cluster.ts";
 
@@ -45,6 +47,20 @@ Deno.test("one message for several machines names them all", async () => {
     .wait(failed("worker-2"), "worker-2").explain();
   deepStrictEqual(problems.map(({ reason }) => reason), [
     'node "worker-1, worker-2" has no address',
+  ]);
+});
+
+Deno.test("one message for many machines counts them all", () => {
+  const failed = (name: string) => RiskReason.NoMatchingAddress(`no address on ${name}`);
+  const causes = Array.from({ length: 50 }, (_, at) => ({
+    reason: failed(`w${at}`),
+    general: failed("<machine>").message,
+    machine: { id: `m${at}`, name: `w${at}` } as Row,
+    ref: refOf(MachineStatus, `m${at}`),
+    path: [],
+  }));
+  deepStrictEqual(groupProblems(causes, 0).map(({ obstacle }) => obstacle.reason), [
+    "no address on w0, w1, w2 and 47 more",
   ]);
 });
 

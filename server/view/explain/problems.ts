@@ -142,14 +142,12 @@ function describeGroup(first: Cause, group: readonly Cause[], nowMs: number): Ob
   const { reason, general } = first;
   const isSame = causes.every((other) => other.reason.message === reason.message);
   const oldestMs = group.reduce((ms, cause) => Math.min(ms, cause.sinceMs || ms), Infinity);
-  const machineNames = listed.flatMap(({ machine }) => machine ? machine.name || machine.id : []);
+  const names = causes.flatMap(({ machine }) => machine ? machine.name || machine.id : []);
   const sinceMs = isFinite(oldestMs) ? Math.max(0, oldestMs) : 0;
   return create(ObstacleSchema, {
     code: reason.code,
     severity: reason.severity,
-    reason: isSame
-      ? reason.message
-      : general.replaceAll("<machine>", () => listedNames(machineNames)),
+    reason: isSame ? reason.message : general.replaceAll("<machine>", () => listedNames(names)),
     count: causes.length,
     refs: listed.map(({ ref }) => ref),
     since: Math.floor(sinceMs / 1000),
@@ -161,7 +159,7 @@ function describeGroup(first: Cause, group: readonly Cause[], nowMs: number): Ob
     causedBy: first.causedBy?.reason.code ?? "",
     ...first.incident && { incident: first.incident },
     machine: first.machine?.id ?? "",
-    machineNames,
+    machineNames: listed.flatMap(({ machine }) => machine ? machine.name || machine.id : []),
     isMissing: first.path[0]?.isMissing === true,
     chain: first.path.map(({ text, ref }) => ({ text, ...ref && { ref } })),
   });
