@@ -4,6 +4,7 @@
 
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
+import { FIX_HEALTH_CHECK } from "../../../resources/reasons/advice.ts";
 import { manualRemedy, NO_LOSS, type Remedy } from "../../../resources/reasons/remedy.ts";
 import type { Row } from "../fleet/row.ts";
 import { namesOf, type Situation } from "./situation.ts";
@@ -17,7 +18,7 @@ export function fixFailedChecks({ reader, machines }: Situation): Remedy[] {
     );
   const [withPods, withChecks] = [failing("pods", "daemon-sets"), failing("health-checks")];
   const fixPod = `Fix the error of the pod that is not ready on ${namesOf(...withPods)}.`;
-  const fixCheck = "Repair the application or the storage that the health check tests.";
+  const fixCheck = FIX_HEALTH_CHECK.description;
   return [
     ...withPods.length > 0 ? [manualRemedy(fixPod, "fixWorkload", NO_LOSS, withPods)] : [],
     ...withChecks.length > 0 ? [manualRemedy(fixCheck, "fixHealthCheck", NO_LOSS, withChecks)] : [],
