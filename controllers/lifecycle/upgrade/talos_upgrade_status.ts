@@ -129,7 +129,7 @@ function named(word: string, standing: UpgradeState, machines: Upgrades): string
   return some.length === 0 ? [] : [`${word}: ${listed(some)}`];
 }
 
-/** The most urgent reason code among some machines. */
+/** The most urgent reason among some machines. Without subjects, it is about its own machine. */
 function mostUrgent(machines: Upgrades): Reason | undefined {
   const rank = ({ severity }: Reason): number => SEVERITIES.indexOf(severity);
   return machines.flatMap(({ metadata, spec }) => {
