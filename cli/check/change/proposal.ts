@@ -28,9 +28,9 @@ export interface ProposedPatch {
 
 /** The versions have no leading `v`. */
 export interface Proposal {
-  /** The patches apply on top of it. */
   /** The Talos version that the user says the nodes run, whatever their installers name. */
   readonly runningTalos?: string | undefined;
+  /** The patches apply on top of it. */
   readonly rendering?: Rendering | undefined;
   readonly patches: readonly ProposedPatch[];
   readonly talos: string | undefined;
