@@ -3,8 +3,8 @@
 /**
  * Why an operation has not finished, in the form of a Kubernetes condition.
  *
- * Programs decide by `code`, `severity` and `subjects`. The message is for people only: it can contain text from
- * users and machines, and it can be reworded at any time.
+ * Programs decide by `code`, `severity` and `subjects`. The message is for people only: it can
+ * contain text from users and machines, and it can be reworded at any time.
  *
  * @module
  */
