@@ -23,6 +23,8 @@ import {
 interface Verdict {
   readonly isolates: boolean;
   readonly allows: boolean;
+  /** A deny rule wins over every rule that allows. */
+  readonly denies?: boolean;
 }
 
 type Direction = typeof DIRECTIONS[number];
@@ -80,20 +82,20 @@ function selectsProbe(selector: unknown): boolean {
 
 /** Unlike in Kubernetes, an empty rule allows nothing. */
 function judgeCilium(spec: Tree, { rules, peers }: Direction): Verdict[] {
-  const own = asTrees(spec[rules]);
-  const applies = own.length + asTrees(spec[`${rules}Deny`]).length > 0;
-  if (!applies || !selectsProbe(spec.endpointSelector)) return [];
-  const allows = own.some((rule) => {
+  const [allowing, denying] = [asTrees(spec[rules]), asTrees(spec[`${rules}Deny`])];
+  if (allowing.length + denying.length === 0 || !selectsProbe(spec.endpointSelector)) return [];
+  const matches = (rule: Tree): boolean => {
     const hasOnlyPorts = Object.keys(rule).join() === "toPorts";
     const entities = [rule[`${peers}Entities`]].flat();
     return hasProbePort(asTrees(rule.toPorts).flatMap(({ ports }) => asTrees(ports))) &&
       (hasOnlyPorts || entities.includes("all") || entities.includes("cluster") ||
         asTrees(rule[`${peers}Endpoints`]).some(selectsProbe));
-  });
-  return [{ isolates: valueAt(spec, "enableDefaultDeny", rules) !== false, allows }];
+  };
+  const isolates = valueAt(spec, "enableDefaultDeny", rules) !== false;
+  return [{ isolates, allows: allowing.some(matches), denies: denying.some(matches) }];
 }
 
-/** The policy, as `KIND NAME`, that denies the probes by default while no other one admits them. */
+/** The policy, as `KIND NAME`, that denies the probes: by a rule, or by default if none admits them. */
 export async function findDenyingPolicy(list: ListObjects): Promise<string | undefined> {
   const policies = await Promise.all(
     Object.entries(PATHS).map(async ([kind, path]) => {
@@ -109,8 +111,7 @@ export async function findDenyingPolicy(list: ListObjects): Promise<string | und
     const verdicts = policies.flat().flatMap(({ name, specs, judge }) =>
       specs.flatMap((spec) => judge(spec, direction)).map((verdict) => ({ ...verdict, name }))
     );
-    return verdicts.some(({ allows }) => allows)
-      ? undefined
-      : verdicts.find(({ isolates }) => isolates)?.name;
+    const isAllowed = verdicts.some(({ allows }) => allows);
+    return verdicts.find(({ isolates, denies }) => denies || isolates && !isAllowed)?.name;
   }).find(Boolean);
 }

@@ -54,6 +54,19 @@ Deno.test("a default deny is named unless some policy admits the probes in both 
   for (const policies of harmless) strictEqual(await find(...policies), undefined, policies.join());
 });
 
+Deno.test("a deny rule of Cilium wins over every policy that admits the probes", async () => {
+  const allow = policy(
+    "CiliumNetworkPolicy",
+    "endpointSelector: {}, ingress: [{fromEntities: [all]}], egress: [{toEntities: [all]}]",
+  );
+  const denying = (rules: string) =>
+    policy("CiliumClusterwideNetworkPolicy", `endpointSelector: {}, ${rules}`);
+  const name = "CiliumClusterwideNetworkPolicy p";
+  strictEqual(await find(allow, denying("ingressDeny: [{fromEntities: [cluster]}]")), name);
+  strictEqual(await find(allow, denying("egressDeny: [{toEndpoints: [{}]}]")), name);
+  strictEqual(await find(allow, denying("ingressDeny: [{fromEntities: [world]}]")), undefined);
+});
+
 Deno.test("the manual's policy admits the probes", async () => {
   const page = await Deno.readTextFile(
     new URL("../../../docs/reference/rollout-rules.md", import.meta.url),
