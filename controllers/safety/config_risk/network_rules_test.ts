@@ -173,3 +173,15 @@ Deno.test("harmless manifests, a correction and an old fault are no risk", () =>
     compare(bad, cilium(REPLACING, THROUGH_PRISM, PROXY), NO_PROXY),
   ], ["", "", "", "", ""]);
 });
+
+Deno.test("a ConfigMap that Cilium has left behind does not hide the running CNI", async () => {
+  const leftover = named("ConfigMap", "cilium-config", {
+    data: { "kube-proxy-replacement": "true" },
+  });
+  const data = { "net-conf.json": '{"Backend": {"Type": "vxlan"}}' };
+  const flannel = [named("ConfigMap", "kube-flannel-cfg", { data }), daemonSet("kube-flannel")];
+  const { cni, servesNodePorts } = await readLive(leftover, ...flannel);
+  deepStrictEqual([cni, servesNodePorts], ["Flannel", false]);
+  const migrating = await readLive(leftover, ...flannel, daemonSet("cilium"));
+  deepStrictEqual(migrating.cni, "Cilium");
+});

@@ -65,8 +65,11 @@ function describeFlannel(objects: readonly Tree[]): CniFacts | undefined {
  * @param running The network of the cluster for which the objects are proposed.
  */
 export function describeNetwork(objects: readonly Tree[], running?: Network): Network {
-  const cni = describeCilium(objects) ??
-    describeCalico(objects, running?.cni === "Calico" ? running : {}) ?? describeFlannel(objects);
+  const cilium = describeCilium(objects);
+  const other = describeCalico(objects, running?.cni === "Calico" ? running : {}) ??
+    describeFlannel(objects);
+  // Cilium's ConfigMap can outlast its removal.
+  const cni = findNamed(objects, "DaemonSet", "cilium") ? cilium ?? other : other ?? cilium;
   const network = create(ClusterSurveySpec_NetworkSchema, cni);
   return { ...network, hasKubeProxy: findNamed(objects, "DaemonSet", KUBE_PROXY) !== undefined };
 }
@@ -85,9 +88,11 @@ export async function listNetworkObjects(list: ListObjects): Promise<Tree[]> {
     read("ConfigMap", CILIUM_CONFIG),
     read("DaemonSet", KUBE_PROXY, CALICO_NODE),
   ])).flat();
-  const details = findNamed(objects, "ConfigMap", CILIUM_CONFIG)
-    ? [read("DaemonSet", "cilium")]
-    : findNamed(objects, "DaemonSet", CALICO_NODE)
+  if (findNamed(objects, "ConfigMap", CILIUM_CONFIG)) {
+    const agents = await read("DaemonSet", "cilium");
+    if (agents.length > 0) return [...objects, ...agents];
+  }
+  const details = findNamed(objects, "DaemonSet", CALICO_NODE)
     ? [
       read("ConfigMap", "calico-config", CALICO_ENDPOINT),
       read("FelixConfiguration", "default"),
