@@ -5,7 +5,7 @@
 import { CodedError } from "../../../lib/base/errors.ts";
 import { isLowerVersion } from "../../../lib/lang/version.ts";
 import { SCHEMA_VERSION } from "../../../talos/config/schema/schema.ts";
-import { installerVersionOf } from "../change/changed_node.ts";
+import { errorsOf, installerVersionOf, invalid } from "../change/changed_node.ts";
 import { previewChange } from "../change/preview.ts";
 import type { Proposal } from "../change/proposal.ts";
 import { assembleReport } from "../assemble.ts";
@@ -23,6 +23,13 @@ function describeVersion({ file, talosVersion }: MatchedNode): CheckLine[] {
   if (installerVersionOf(file?.documents ?? []) !== undefined) return [];
   const cause = `the base names no installer, so ${talosVersion} is assumed`;
   return [{ ...notChecked("the Talos version", cause), nextStep: "Pass --talos." }];
+}
+
+/** The errors that a newer Talos would not report. The preview omits those that the base has too. */
+function findTooNew({ config, talosVersion }: MatchedNode): CheckLine[] {
+  const errors = new Set(errorsOf(config, talosVersion));
+  if (errors.size === 0) return [];
+  return [...errors.difference(new Set(errorsOf(config, SCHEMA_VERSION)))].flatMap(invalid);
 }
 
 /** A file is broken if it was a configuration in the base, and is not if it was the same there. */
@@ -69,6 +76,16 @@ export async function reportOnBase(
   const talos = raises ? proposal.talos : undefined;
   const own = { ...proposal, rendering, secrets, talos, runningTalos: running };
   const { lines, files, diffs } = await previewChange(nodes, own, undefined);
+  const wanted = rendering?.files ?? [];
+  const tooNew = running === undefined
+    ? []
+    : onEachNode(wanted.map((file) => nodeOfFile(file, running)), findTooNew)
+      .filter(({ message }) => !lines.some((line) => line.message === message));
+  const { uncompared = [], ignored = [] } = Object.groupBy(
+    base.unreadable,
+    ({ stem }) => wanted.some((file) => file.stem === stem) ? "uncompared" : "ignored",
+  );
+  const describe = ({ problem }: { problem: string }) => notChecked("a file of the base", problem);
   return assembleReport({
     nodes: nodes.map((node) => ({ ...node, address: node.addresses[0]?.split("/")[0] ?? "" })),
     proposal: own,
@@ -77,10 +94,10 @@ export async function reportOnBase(
       ["files", [
         ...files,
         WITHOUT_CLUSTER,
-        ...base.unreadable.map(({ problem }) => notChecked("a file of the base", problem)),
+        ...ignored.map(describe),
         ...running === undefined ? onEachNode(nodes, describeVersion) : [],
       ]],
-      ["change", lines],
+      ["change", [...lines, ...tooNew, ...uncompared.map(describe)]],
     ],
   });
 }

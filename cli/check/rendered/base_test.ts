@@ -153,6 +153,22 @@ Deno.test("a converted rendering has no reboot and no risk, also with other secr
   assert.match((await compare(cluster(more), files)).text, /SERIOUS .*requires Talos 1.14/);
 });
 
+Deno.test("documents that are too new for --talos are serious, also if the base has them", async () => {
+  const files = Object.fromEntries(
+    Object.entries(BASE).map(([name, text]) => [name, migrateConfig(text).config]),
+  );
+  const { text, code } = await compare(files, files, { talos: "1.12.6" });
+  assert.match(text, /SERIOUS .*requires Talos 1.14/);
+  assert.equal(code, 1);
+  assert.equal((await compare(files, files, { talos: "1.14.1" })).code, 0);
+});
+
+Deno.test("a change does not pass if its file in the base is unreadable", async () => {
+  const broken = { ...BASE, "c-w2.yaml": `${BASE["c-w2.yaml"]}\n: [` };
+  const { text, code } = await compare(broken, BASE);
+  assert.equal(code, 3, text);
+});
+
 Deno.test("a file keeps its node when its name or address changes, or copies another's", async () => {
   const withWorker = (...patches: string[]) => (
     compare(BASE, { ...BASE, "c-w2.yaml": renderConfig(bundle, "worker", patches) })
