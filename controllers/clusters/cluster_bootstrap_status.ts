@@ -220,7 +220,7 @@ async function requireEmpty(
   throw new CodedError(
     "failedPrecondition",
     `Cannot start etcd: machine "${target.machineId}" has data of an earlier etcd cluster; remove the machine ` +
-      "from the cluster, which wipes it, only if nobody needs that data; keep it switched off otherwise",
+      "from the cluster, which wipes it, only if that data can be erased; keep it switched off otherwise",
   );
 }
 

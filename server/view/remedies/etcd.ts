@@ -123,6 +123,7 @@ export function removeCorrupt({ reader, cluster }: Situation): Remedy[] {
   const description =
     `Remove ${names} without a drain, which the alarm would block: \`${skipDrain}\`, then \`${remove}\`. ` +
     `Then ${disarm}, set \`--drain\` back, and check the disk and memory of ${names}.`;
-  const loses = `the local volumes of ${names}`;
+  const loses =
+    `the local volumes of ${names}, and the drains of all nodes until you set \`--drain\` back`;
   return [manualRemedy(description, "manual", { loss: "disk", loses }, machines)];
 }
