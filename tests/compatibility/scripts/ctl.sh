@@ -129,5 +129,7 @@ batuta ctl events --cluster prod --kind rollout,rollback -o json
 # An upgrade is undone before it changes a machine.
 batuta ctl rollout pause prod
 batuta ctl cluster upgrade prod --talos 1.12.12 --no-wait
+# The previous release cannot undo a rollout before it lists it.
+until ./batuta ctl rollout undo prod/talos --dry-run >/dev/null 2>&1; do sleep 1; done
 batuta ctl rollout undo prod/talos
 batuta ctl get clusters prod -o json
