@@ -15,7 +15,6 @@ const FILES = [
   "server/api/token_exchange_test.ts",
   "server/services/history/service_test.ts",
   "server/services/secrets/service_test.ts",
-  "tests/access/rights_property_test.ts",
   "tests/access/rights_table_test.ts",
 ];
 
