@@ -39,7 +39,8 @@ Deno.test("a replica that has recovered from an outage does not count as a slow 
     const pods = await readClusterPods((path) => Promise.resolve(cluster.list(path)));
     return estimateReplicaWaitMs(pods, { kind: "reboot", nodes: new Set(NODES), exempt: [] }, 1);
   };
-  strictEqual(await estimate([2_000, 400_000, 400_000]), await estimate([2_000, 2_000, 2_000]));
+  const quickMs = await estimate([2_000, 2_000, 2_000]);
+  for (const ms of [100_000, 400_000]) strictEqual(await estimate([2_000, ms, ms]), quickMs);
   // A restart of each kubelet in turn has made them unready for a moment.
   strictEqual(await estimate([420_000, 460_000, 500_000]), await estimate([0, 0, 0]));
 });

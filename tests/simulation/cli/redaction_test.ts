@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier full
 
 import { doesNotMatch, match } from "node:assert/strict";
 import { startFixture } from "../world/fixture.ts";
