@@ -46,7 +46,7 @@ import { Chance } from "../chance.ts";
 import { clusterSecrets } from "../evidence_ports.ts";
 import type { SimulationResult } from "../simulation.ts";
 import { VirtualClock } from "../virtual_clock.ts";
-import { Etcd } from "./etcd.ts";
+import { Etcd } from "../world/etcd.ts";
 import { configText, type SimulatedServer, startSimulatedServer } from "./server.ts";
 import { Site } from "./site.ts";
 

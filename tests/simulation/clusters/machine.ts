@@ -36,7 +36,7 @@ import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import type { Chance } from "../chance.ts";
 import { Components } from "../components.ts";
 import { INITIAL_SETTINGS } from "../config.ts";
-import type { Etcd, Member } from "./etcd.ts";
+import type { Etcd, Member } from "../world/etcd.ts";
 
 /** The cluster and role that a configuration assigns to a machine. */
 export interface Role {

@@ -17,7 +17,7 @@ import type { TalosApi } from "../../../talos/api.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import type { Chance } from "../chance.ts";
 import type { VirtualClock } from "../virtual_clock.ts";
-import type { Etcd } from "./etcd.ts";
+import type { Etcd } from "../world/etcd.ts";
 import { SimulatedMachine } from "./machine.ts";
 
 /** The calls that are simulated. */

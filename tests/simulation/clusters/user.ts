@@ -28,7 +28,7 @@ import {
   LABEL_MACHINE_SET,
   LABEL_WORKER_ROLE,
 } from "../../../resources/labels.ts";
-import { Etcd } from "./etcd.ts";
+import { Etcd } from "../world/etcd.ts";
 import type { Site } from "./site.ts";
 
 type SetResource = Resource<typeof MachineSet>;

@@ -2,7 +2,7 @@
 
 /** Judges the calls that maintain and restore etcd, with the grace of `oracle.ts`. @module */
 
-import type { Member } from "../clusters/etcd.ts";
+import type { Member } from "../world/etcd.ts";
 import { countRow } from "./coverage.ts";
 import { QUOTA_BYTES } from "../world/databases.ts";
 import type { Machine } from "../world/machine.ts";

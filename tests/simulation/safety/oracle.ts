@@ -10,7 +10,7 @@
  * @module
  */
 
-import type { Member } from "../clusters/etcd.ts";
+import type { Member } from "../world/etcd.ts";
 import type { Disk } from "../world/disks.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Action, Machine } from "../world/machine.ts";

@@ -38,7 +38,7 @@ import { TalosMachineStatus, TalosService } from "../../../resources/talos_cache
 import { PEER_SILENT_MS } from "../../../server/join/link_monitor.ts";
 import { withHardwareUuid } from "../../../resources/link/identity.ts";
 import type { Machine } from "../world/machine.ts";
-import { CLUSTER, type World } from "../world/world.ts";
+import type { World } from "../world/world.ts";
 import { Admission } from "./admission.ts";
 
 const STAGES: Readonly<Record<Machine["stage"], Stage>> = {
@@ -76,10 +76,11 @@ export class Adapters {
 
   /** Publishes what has changed. Some updates come a step late. */
   async report(lateShare = 0.2): Promise<void> {
-    const { machines, chance, clock } = this.#world;
+    const { machines, chance, clock, unreported } = this.#world;
     for (const machine of machines) await this.admission.answer(machine);
     for (const machine of machines) {
       if (machine.isReachable) this.#heardMs.set(machine, clock.nowMs());
+      if (unreported.has(machine)) continue;
       if (!chance.happens(lateShare)) this.#report(machine, lateShare > 0);
     }
     // In one batch, so that a controller does not run once for each resource.
@@ -95,10 +96,11 @@ export class Adapters {
   #report(machine: Machine, isSlow: boolean): void {
     const { state, clock } = this.#world;
     const { id, boot, stage, isReachable, isGoingDown, components, version, member } = machine;
+    const { config } = machine;
     const silentMs = clock.nowMs() - (this.#heardMs.get(machine) ?? this.#startedMs);
     // A machine that shuts down closes its session. Any other silence needs a timeout.
     if (!isReachable && !isGoingDown && silentMs < SESSION_SILENT_MS) return;
-    const connected = silentMs < PEER_SILENT_MS;
+    const connected = silentMs < PEER_SILENT_MS || machine.isApiSilent && machine.reachesServer;
     const labels = peekResource(state, ClusterMachine, id)?.metadata.labels;
     const unmet = components?.unmetConditions().map(({ reason }) => reason);
     const contents = machine.disks.all.map(({ content }) => content);
@@ -158,7 +160,7 @@ export class Adapters {
     const putSession = (): void =>
       this.#put(TalosSessionStatus, id, {
         spec: { connected: isReachable, boot: isReachable ? boot : known ?? "" },
-        labels: isReachable && components !== undefined ? { [LABEL_CLUSTER]: CLUSTER } : {},
+        labels: isReachable && components && config ? { [LABEL_CLUSTER]: config.cluster } : {},
       });
     const session = peekResource(state, TalosSessionStatus, id)?.spec;
     const isReconnected = isReachable && session?.connected === false && session.boot === boot;

@@ -85,6 +85,11 @@ const KUBE_PROXY = {
 
 const UNTRUSTED = new CodedError("unauthenticated", "certificate signed by unknown authority");
 
+/** Adapters of which only the used calls exist. */
+export type SimulatedAdapters = {
+  [Name in keyof Adapters]?: Adapters[Name] | Partial<Adapters[Name]>;
+};
+
 /** Every controller that takes part in a rollout, and those whose names begin with one of `extra`. */
 export function listRolloutControllers(
   state: State,
@@ -92,10 +97,11 @@ export function listRolloutControllers(
   api: Api,
   network: Network,
   extra: readonly string[] = [],
+  extraAdapters: SimulatedAdapters = {},
 ): Controller[] {
   const { world } = network;
   const { read } = machineCalls(network);
-  const simulated: { [Name in keyof Adapters]?: Adapters[Name] | Partial<Adapters[Name]> } = {
+  const simulated: SimulatedAdapters = {
     ...ports,
     talos: {
       ...ports.talos,
@@ -118,9 +124,9 @@ export function listRolloutControllers(
         if (!acceptsClient(config?.talosTrust, target.credentials, world.nowMs)) throw UNTRUSTED;
         return { [Symbol.dispose]() {} } as Awaited<ReturnType<Adapters["visit"]>>;
       }),
-    watches: { look: () => observeCluster(world) },
+    watches: { look: (cluster) => observeCluster(world, cluster) },
     schematics: imageFactory(world),
-    balancerAddresses: { address: "fdae::1", firstPort: 10_000, lastPort: 10_000 },
+    balancerAddresses: { address: "fdae::1", firstPort: 10_000, lastPort: 10_099 },
     changes: api.changePort,
     nodes: api.nodePort,
     requests: api.requestPort,
@@ -131,6 +137,7 @@ export function listRolloutControllers(
     lastLogLines: () => Promise.resolve([]),
     patchText: ({ spec }: Resource<typeof ConfigPatch>) => spec.data,
     redactLogLine: (_machine: string, line: string) => line,
+    ...extraAdapters,
   };
   // A controller that calls a missing adapter stops with a TypeError, which fails the run.
   const adapters = new Proxy(simulated, {

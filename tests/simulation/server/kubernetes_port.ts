@@ -48,7 +48,7 @@ export function kubernetesPort(
     (kind: "read" | "write") =>
     <T>(target: KubernetesTarget, does: (sentMs: number) => T): Promise<T> =>
       deliver(network, kind, reachableOf(target).length > 0 ? 0 : 5_000, (sentMs) => {
-        if (kind === "write" && !world.hasApi) throw READ_ONLY;
+        if (kind === "write" && !world.hasApiIn(target.cluster)) throw READ_ONLY;
         return does(sentMs);
       }, () => answers(target));
   const [read, write] = [call("read"), call("write")];
@@ -57,7 +57,7 @@ export function kubernetesPort(
   return {
     ...probeClientOf(world.probePods, (target) => {
       network.mayFail(0.1);
-      if (!answers(target) || !world.hasApi) throw NO_ANSWER;
+      if (!answers(target) || !world.hasApiIn(target.cluster)) throw NO_ANSWER;
     }),
     readNodeAddress: (target, name) =>
       read(target, () => world.findNode(name)?.machine.address ?? ""),
@@ -69,9 +69,10 @@ export function kubernetesPort(
       read(target, () =>
         world.findNode(node)?.components.readNodeEvidence() ??
           { ready: "", reason: "", renewTime: "", pods: {} }),
-    list: (target, path) => read(target, () => listObjects(world, path)),
+    list: (target, path) => read(target, () => listObjects(world, target, path)),
     find: (target) => read(target, () => undefined),
-    listNodes: (target) => read(target, () => listObjects(world, "/api/v1/nodes").map(readNode)),
+    listNodes: (target) =>
+      read(target, () => listObjects(world, target, "/api/v1/nodes").map(readNode)),
     listPods: (target, name = "") => listPods(target, name),
     listLeavingPods: listPods,
     runJob: (target) =>
@@ -114,8 +115,8 @@ export function kubernetesPort(
   };
 }
 
-function listObjects(world: World, path: string): Tree[] {
-  const nodes = [...world.nodes.values()];
+function listObjects(world: World, { cluster }: KubernetesTarget, path: string): Tree[] {
+  const nodes = world.nodesIn(cluster);
   const [collection, nodeName] = decodeURIComponent(path).split("?fieldSelector=spec.nodeName=");
   switch (collection) {
     case "/api/v1/nodes":

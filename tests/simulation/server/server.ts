@@ -165,14 +165,15 @@ export class Server {
     this.#requestPointsLeft = points;
   }
 
-  /** Ends the process. Calls that it has sent still arrive. */
-  async kill(): Promise<void> {
-    this.#pointsLeft = -1;
+  /** Ends the process. Calls that it has sent still arrive. A graceful end lets it finish its writes. */
+  async kill(isGraceful = false): Promise<void> {
+    if (!isGraceful) this.#pointsLeft = -1;
     this.#life.abort();
     let isStopped = false;
     const stopping = this.#runtime.stop().finally(() => void (isStopped = true));
     while (!isStopped) await this.#world.clock.tick(1_000);
     await stopping;
+    this.#pointsLeft = -1;
     await this.adapters.close();
   }
 }

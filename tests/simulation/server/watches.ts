@@ -6,21 +6,25 @@ import type {
   ObservedCluster,
   UnobservedCluster,
 } from "../../../adapters/kubernetes/cluster_watches.ts";
-import { putResource } from "../../../lib/cosi/typed.ts";
+import { listResources, putResource } from "../../../lib/cosi/typed.ts";
 import { versionOfImage } from "../../../lib/lang/version.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { LoadBalancerStatus } from "../../../resources/cluster/cluster_endpoint.ts";
 import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { CLUSTER, type World } from "../world/world.ts";
 
 /** The cached objects, or the reason why there are none. */
-export function observeCluster(world: World): ObservedCluster | UnobservedCluster {
-  const answers = world.machines.some(({ isReachable, components }) =>
+export function observeCluster(
+  world: World,
+  cluster = CLUSTER,
+): ObservedCluster | UnobservedCluster {
+  const answers = world.machinesIn(cluster).some(({ isReachable, components }) =>
     isReachable && components?.servesApi
   );
   if (!answers || world.areWatchesBroken) return { error: "the Kubernetes API is not ready" };
   return {
-    nodes: [...world.nodes.values()].map(({ machine, components, lacksNetwork, readyMs }) => ({
+    nodes: world.nodesIn(cluster).map(({ machine, components, lacksNetwork, readyMs }) => ({
       name: machine.nodeName,
       version: versionOfImage(components.postedKubeletImage) ?? "",
       isReady: components.isNodeReady,
@@ -28,7 +32,7 @@ export function observeCluster(world: World): ObservedCluster | UnobservedCluste
       skipsAudit: false,
       ...lacksNetwork && { pressure: ["NetworkUnavailable"] },
     })),
-    pods: [...world.nodes.values()].flatMap(({ machine: { nodeName: node }, components }) =>
+    pods: world.nodesIn(cluster).flatMap(({ machine: { nodeName: node }, components }) =>
       Object.entries(components.readNodeEvidence().pods).flatMap(([app, pod]) =>
         pod ? { node, app, version: versionOfImage(pod.image) ?? "", isReady: pod.isReady } : []
       )
@@ -37,9 +41,14 @@ export function observeCluster(world: World): ObservedCluster | UnobservedCluste
 }
 
 /** Stores the results of the watches and of the load balancer's health checks. */
-export async function reportCluster(world: World): Promise<void> {
-  const seen = observeCluster(world);
-  const own = { id: CLUSTER, labels: { [LABEL_CLUSTER]: CLUSTER } };
+export function reportClusters(world: World): Promise<void>[] {
+  const names = listResources(world.state, Cluster).map(({ metadata }) => metadata.id);
+  return [...new Set([CLUSTER, ...names])].map((name) => reportCluster(world, name));
+}
+
+async function reportCluster(world: World, id: string): Promise<void> {
+  const seen = observeCluster(world, id);
+  const own = { id, labels: { [LABEL_CLUSTER]: id } };
   await putResource(world.state, LoadBalancerStatus, {
     ...own,
     spec: { healthy: "nodes" in seen },

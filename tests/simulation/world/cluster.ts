@@ -25,7 +25,7 @@ import { DEFAULT_POLICY } from "./profile.ts";
 import { CLUSTER, labelsOf, STEP_MS, type World } from "./world.ts";
 import { MINUTE_MS, RolloutSite } from "./site.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import type { Member } from "../clusters/etcd.ts";
+import type { Member } from "./etcd.ts";
 
 /** The choices that a cluster is created with. The control planes are the first machines. */
 export interface Layout {

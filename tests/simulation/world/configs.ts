@@ -19,6 +19,7 @@ export interface Config extends Setup {
   readonly documents: readonly ConfigDocument[];
   readonly effects: ConfigEffects;
   readonly text: string;
+  readonly cluster: string;
   readonly isControlPlane: boolean;
   readonly installDisk: string;
   /** The certificate of the Kubernetes CA. */
@@ -42,6 +43,7 @@ export function parseConfig(data: Uint8Array): Config {
   const text = new TextDecoder().decode(data);
   const documents = parseDocuments(text);
   const main = asTree(documents.find(({ kind }) => kind === "v1alpha1")?.value);
+  const ofCluster = documents.find(({ kind }) => kind === "KubeClusterConfig");
   const at = (path: string): unknown => valueAt(main, ...path.split("."));
   const flagOf = (path: string, fallback = "v: 0"): string => {
     const flags = Object.entries(asTree(at(`${path}.extraArgs`))).map((entry) => entry.join(": "));
@@ -79,6 +81,7 @@ export function parseConfig(data: Uint8Array): Config {
     issuingCa: authorities[0] ?? "",
     authorities: authorities.join(""),
     talosTrust: { issuer: talosCas[0] ?? "", trusts: talosCas.join("") },
+    cluster: asText(at("cluster.clusterName") ?? valueAt(ofCluster?.value, "clusterName")),
     isControlPlane,
     installDisk: asText(at("machine.install.disk")),
     settings,

@@ -2,7 +2,7 @@
 
 /** The database files of the etcd members, and etcd's alarms. @module */
 
-import type { Member } from "../clusters/etcd.ts";
+import type { Member } from "./etcd.ts";
 
 /** etcd's default quota. */
 export const QUOTA_BYTES = 2 * 1024 ** 3;

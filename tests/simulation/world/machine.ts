@@ -4,7 +4,7 @@
 
 import { admits } from "../../../lab/network/firewall.ts";
 import type { Chance } from "../chance.ts";
-import type { Etcd, Member } from "../clusters/etcd.ts";
+import { type Etcd, etcdOf, type Member } from "./etcd.ts";
 import { Components, type Flags } from "../components.ts";
 
 import { BAD_RELEASES, CRASHING, UNHEALTHY } from "./versions.ts";
@@ -53,7 +53,8 @@ export type Action =
 export interface Surroundings {
   readonly clock: VirtualClock;
   readonly chance: Chance;
-  readonly etcd: Etcd;
+  /** The etcd that a control plane without data can join now. */
+  readonly findEtcd: (machine: Machine) => Etcd | undefined;
   /** Called when a reset has erased the disk. */
   readonly onWiped: (machine: Machine) => void;
 }
@@ -92,6 +93,8 @@ export class Machine {
   tunnelCutUntilMs = 0;
   /** Until then the other machines cannot reach it. */
   isolatedUntilMs = 0;
+  /** Its tunnel is up, but its API does not answer. */
+  isApiSilent = false;
   /** Its WireGuard key is the same in every boot. */
   keepsKey = false;
   /** The labels of its provider and its request, if a provider has made it. */
@@ -143,7 +146,7 @@ export class Machine {
   }
 
   get isReachable(): boolean {
-    return this.reachesServer && !this.isRefused;
+    return this.reachesServer && !this.isRefused && !this.isApiSilent;
   }
 
   get reachesServer(): boolean {
@@ -155,8 +158,13 @@ export class Machine {
     return this.#around.clock.nowMs() < this.isolatedUntilMs;
   }
 
+  /** The etcd whose data it has. */
+  get etcd(): Etcd | undefined {
+    return etcdOf(this.member);
+  }
+
   get isMember(): boolean {
-    return this.#around.etcd.members.some((each) => each === this.member);
+    return this.etcd?.members.some((each) => each === this.member) === true;
   }
 
   /** Whether its node can run pods. */
@@ -337,9 +345,9 @@ export class Machine {
 
   /** Lets the machine catch up with the clock. */
   advance(hasApi: boolean): void {
-    const { clock, etcd } = this.#around;
-    const { isIsolated, member } = this;
-    const hasQuorum = member?.isRunning === true && !member.isLearner && etcd.hasQuorum;
+    const { clock } = this.#around;
+    const { isIsolated, member, etcd } = this;
+    const hasQuorum = member?.isRunning === true && !member.isLearner && etcd?.hasQuorum === true;
     this.components?.advance(clock.nowMs(), { hasApi, hasQuorum, isIsolated });
     if (clock.nowMs() >= (this.#next?.atMs ?? Infinity)) this.#next?.run();
     if (this.#trial !== undefined && clock.nowMs() >= this.#trial.endsMs) {
@@ -351,15 +359,15 @@ export class Machine {
   }
 
   #advanceEtcd(): void {
-    const { chance, etcd } = this.#around;
-    const { member, isIsolated } = this;
+    const { chance, findEtcd } = this.#around;
+    const { member, isIsolated, etcd } = this;
     if (member !== undefined) {
       const isConnected = !isIsolated && this.hasEtcdPeers;
       member.isRunning = this.isMember && isConnected && this.components?.runsEtcd === true;
-      member.isLearner &&= !(member.isRunning && etcd.hasQuorum && chance.happens(0.3));
-    } else if (this.stage === "booting" && !isIsolated && etcd.takesMember) {
-      this.member = etcd.add(this.hostname, this.address, true);
-      this.member.isRunning = false;
+      member.isLearner &&= !(member.isRunning && etcd?.hasQuorum && chance.happens(0.3));
+    } else if (this.stage === "booting" && !isIsolated) {
+      this.member = findEtcd(this)?.add(this.hostname, this.address, true);
+      if (this.member !== undefined) this.member.isRunning = false;
     }
   }
 }

@@ -23,6 +23,7 @@ const TOLERATION_MS = 300_000;
 export class Node {
   readonly machine: Machine;
   readonly components: Components;
+  readonly cluster: string | undefined;
   isCordoned = false;
   /** Since when the server wants it cordoned, even if a user has lifted the cordon in between. */
   cordonedMs: number | undefined;
@@ -42,6 +43,7 @@ export class Node {
   constructor(machine: Machine, components: Components) {
     this.machine = machine;
     this.components = components;
+    this.cluster = machine.config?.cluster;
     this.#kinds = machine.isControlPlane ? ["application"] : ["application", "storage"];
   }
 

@@ -15,12 +15,12 @@ import { Client } from "../server/client.ts";
 import { type Machine, withShortIds } from "./machine.ts";
 import { Server } from "../server/server.ts";
 import { World } from "./world.ts";
-import type { Judge } from "../server/network.ts";
+import type { Judge, Network } from "../server/network.ts";
 import { CallLog } from "./calls.ts";
-import { listRolloutControllers } from "../server/controllers.ts";
+import { listRolloutControllers, type SimulatedAdapters } from "../server/controllers.ts";
 import { PendingCrypto } from "../server/pending_crypto.ts";
 import { RolloutUser } from "./user.ts";
-import { reportCluster } from "../server/watches.ts";
+import { reportClusters } from "../server/watches.ts";
 import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
 import { listResources } from "../../../lib/cosi/typed.ts";
 import { beginRestoreChecks } from "../../../server/restore/restore_checks.ts";
@@ -64,6 +64,10 @@ export class RolloutSite implements AsyncDisposable {
   lacksNetwork: (machine: Machine) => boolean = () => false;
   /** Changes the ports of the next server process, for example to hide evidence from it. */
   wrapPorts: (ports: Ports) => Ports = (ports) => ports;
+  /** Adds or replaces adapters of the next server process. */
+  extraAdapters: (network: Network, ports: Ports) => SimulatedAdapters = () => ({});
+  /** A crash loses the ephemeral resources, which replaces `world.state`. */
+  losesEphemeralResources = false;
   /** The beginnings of the names of further controllers that the next server process runs. */
   extraControllers: readonly string[] = [];
   /** Decides which of its controllers the next server process starts. */
@@ -121,18 +125,24 @@ export class RolloutSite implements AsyncDisposable {
       world.fault("the server crashes");
       await this.stopServer();
       this.#restartMs = world.nowMs + this.downtimeMs;
+      if (this.losesEphemeralResources) {
+        await world.restore(this.backUp());
+        await this.user.put(FeaturesConfig, "features", { spec: {} });
+      }
     }
     if (world.nowMs >= this.#restartMs) {
       this.server ??= new Server(
         world,
         this.judge,
         this.metrics,
-        (state, ports, ...rest) =>
+        (state, ports, api, network) =>
           listRolloutControllers(
             state,
             this.wrapPorts(withOutcomes(ports, world)),
-            ...rest,
+            api,
+            network,
             this.extraControllers,
+            this.extraAdapters(network, ports),
           ).filter(({ name }) => this.runsController(name)),
       );
     }
@@ -141,7 +151,7 @@ export class RolloutSite implements AsyncDisposable {
     for (const node of world.nodes.values()) this.#setNetwork(node);
     for (const hook of this.onStep) hook();
     if (this.server !== undefined) {
-      await Promise.all([this.server.adapters.report(this.lateShare), reportCluster(world)]);
+      await Promise.all([this.server.adapters.report(this.lateShare), ...reportClusters(world)]);
     }
     await world.clock.tick(ms);
     await this.#crypto.settle();
@@ -191,8 +201,8 @@ export class RolloutSite implements AsyncDisposable {
     return { seed, problems, counts, trace: this.timeline.split("\n") };
   }
 
-  async stopServer(): Promise<void> {
-    await this.server?.kill();
+  async stopServer(isGraceful = false): Promise<void> {
+    await this.server?.kill(isGraceful);
     this.server = undefined;
   }
 

@@ -12,7 +12,7 @@ import { peekResource } from "../../../lib/cosi/typed.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import * as L from "../../../resources/labels.ts";
 import { Chance } from "../chance.ts";
-import { Etcd } from "../clusters/etcd.ts";
+import { Etcd } from "./etcd.ts";
 import { VirtualClock } from "../virtual_clock.ts";
 import { sandboxError } from "../../../lab/kubernetes/containerd.ts";
 import { BarePodTable } from "../../../lab/kubernetes/bare_pods.ts";
@@ -22,19 +22,19 @@ import type { Volume } from "./volumes.ts";
 import { Databases } from "./databases.ts";
 import { drawProfile, type Profile } from "./profile.ts";
 
-/** The name of the cluster. */
+/** The name of the cluster. Only some simulations add others. */
 export const CLUSTER = "one";
 
 /** The ID of a machine set. */
-export function setOf(isControlPlane: boolean): string {
-  return `${CLUSTER}-${isControlPlane ? "control-planes" : "workers"}`;
+export function setOf(isControlPlane: boolean, cluster = CLUSTER): string {
+  return `${cluster}-${isControlPlane ? "control-planes" : "workers"}`;
 }
 
 /** The labels of the machines of a set. */
-export function labelsOf(isControlPlane: boolean): Record<string, string> {
+export function labelsOf(isControlPlane: boolean, cluster = CLUSTER): Record<string, string> {
   return {
-    [L.LABEL_CLUSTER]: CLUSTER,
-    [L.LABEL_MACHINE_SET]: setOf(isControlPlane),
+    [L.LABEL_CLUSTER]: cluster,
+    [L.LABEL_MACHINE_SET]: setOf(isControlPlane, cluster),
     [isControlPlane ? L.LABEL_CONTROL_PLANE_ROLE : L.LABEL_WORKER_ROLE]: "",
   };
 }
@@ -50,18 +50,27 @@ export const UNSEEN_MS = 20_000;
 
 const ETCD_PEER_PORT = 2380;
 
+/** A backup of the cluster with this UUID. */
+export interface EtcdBackup extends StoredBackup {
+  readonly uuid: string;
+  readonly content: number;
+}
+
 /** The state of one run. */
 export class World {
   readonly clock = new VirtualClock();
   state: StateCore = createState({ store: openMemoryStore(), clock: this.clock }, []);
   readonly chance: Chance;
-  readonly etcd = new Etcd();
+  /** The newest etcd of each cluster. */
+  readonly etcds = new Map<string, Etcd>();
   readonly profile: Profile;
   readonly databases = new Databases();
   /** The oldest is first. */
-  readonly etcdBackups: StoredBackup[] = [];
+  etcdBackups: EtcdBackup[] = [];
   readonly probePods = new BarePodTable();
   readonly machines: Machine[] = [];
+  /** The server's statuses of these machines stay as they are. */
+  readonly unreported = new Set<Machine>();
   /** By the UUID of their machine. */
   readonly nodes = new Map<string, Node>();
   volumes: Volume[] = [];
@@ -108,10 +117,33 @@ export class World {
     return this.clock.nowMs();
   }
 
-  /** Whether any API server is ready, and etcd accepts its writes. */
+  get etcd(): Etcd {
+    return this.etcdIn(CLUSTER);
+  }
+
+  etcdIn(cluster: string): Etcd {
+    return this.etcds.getOrInsertComputed(cluster, () => new Etcd());
+  }
+
   get hasApi(): boolean {
+    return this.hasApiIn(CLUSTER);
+  }
+
+  /** Whether any API server is ready, and etcd accepts its writes. */
+  hasApiIn(cluster: string | undefined): boolean {
     return this.databases.alarms.size === 0 &&
-      this.machines.some(({ components }) => components?.servesApi);
+      this.machines.some(({ config, components }) =>
+        config?.cluster === cluster && components?.servesApi
+      );
+  }
+
+  /** The machines that have a configuration of this cluster. */
+  machinesIn(cluster: string | undefined): Machine[] {
+    return this.machines.filter(({ config }) => config !== undefined && config.cluster === cluster);
+  }
+
+  nodesIn(cluster: string): Node[] {
+    return [...this.nodes.values()].filter((node) => node.cluster === cluster);
   }
 
   /** A resource that must exist. */
@@ -143,13 +175,15 @@ export class World {
 
   /** Boots a machine that can install this Talos version. */
   addMachine(version = FIRST_VERSION): Machine {
-    const { clock, chance, etcd } = this;
+    const { clock, chance } = this;
+    const findEtcd = ({ config }: Machine): Etcd | undefined =>
+      this.machinesIn(config?.cluster).find(({ etcd }) => etcd?.takesMember)?.etcd;
     const onWiped = ({ id }: Machine): void => {
       this.note(`${id} is empty`);
 
       this.loseReplicas(id);
     };
-    const machine = new Machine(this.machines.length + 1, { clock, chance, etcd, onWiped });
+    const machine = new Machine(this.machines.length + 1, { clock, chance, findEtcd, onWiped });
     machine.version = machine.installed = mediaFor(version);
     this.machines.push(machine);
     this.probePods.hosts.add({
@@ -189,8 +223,11 @@ export class World {
 
   /** Lets everything catch up with the clock. */
   advance(): void {
-    const { nowMs, hasApi, nodes, chance } = this;
+    const { nowMs, nodes, chance } = this;
+    const clusters = new Set(this.machines.map(({ config }) => config?.cluster));
+    const withApi = new Set(clusters.values().filter((cluster) => this.hasApiIn(cluster)));
     for (const machine of this.machines) {
+      const hasApi = withApi.has(machine.config?.cluster);
       machine.hasEtcdPeers ||= this.#reachesEtcdPeer(machine);
       machine.advance(hasApi);
       const { id, components } = machine;
@@ -199,10 +236,10 @@ export class World {
       if (known?.components === components || components.isNodeDeleted) continue;
       // A kubelet takes over the Node with its name.
       const node = new Node(machine, components);
-      node.isCordoned = known?.isCordoned ?? false;
+      node.isCordoned = known?.isCordoned === true && known.cluster === node.cluster;
       nodes.set(id, node);
     }
-    for (const node of nodes.values()) node.advance(nowMs, hasApi);
+    for (const node of nodes.values()) node.advance(nowMs, withApi.has(node.cluster));
     for (const volume of this.volumes) {
       const before = String(volume.serving);
       volume.advance(nodes, nowMs, chance);
@@ -211,7 +248,8 @@ export class World {
   }
 
   #reachesEtcdPeer(machine: Machine): boolean {
-    const peers = this.machines.filter((each) => each !== machine && each.isControlPlane);
+    const peers = this.machinesIn(machine.config?.cluster)
+      .filter((each) => each !== machine && each.isControlPlane);
     return peers.length === 0 ||
       peers.some((peer) =>
         peer.admits(machine, ETCD_PEER_PORT) || machine.admits(peer, ETCD_PEER_PORT)

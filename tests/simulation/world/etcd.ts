@@ -17,12 +17,31 @@ export interface Member extends Omit<EtcdMember, "isLearner"> {
   isRunning: boolean;
 }
 
-/** The members of one cluster. */
+const OWNERS = new WeakMap<Member, Etcd>();
+
+/** The etcd that a member is in, or was removed from. */
+export function etcdOf(member: Member | undefined): Etcd | undefined {
+  return member && OWNERS.get(member);
+}
+
+/** The members of one cluster. After a restore, the old etcd lives on in the machines that missed it. */
 export class Etcd {
   members: readonly Member[] = [];
   /** The user has deleted the cluster, so its etcd no longer has to be protected. */
   isGivenUp = false;
+  /** False lets a member join as soon as there is a quorum. */
+  isStrict = true;
+  isRestored = false;
+  /** Stands for its data. */
+  content = 0;
   #lastId = 0n;
+
+  /** A new etcd without members, from a snapshot with this content. */
+  restore(content: number): Etcd {
+    const restored = Object.assign(new Etcd(), { isRestored: true, content });
+    restored.#lastId = this.#lastId + 100n;
+    return restored;
+  }
 
   get voters(): readonly Member[] {
     return this.members.filter(({ isLearner }) => !isLearner);
@@ -36,7 +55,7 @@ export class Etcd {
   /** Whether a member can be added: all members are running and none is a learner. */
   get takesMember(): boolean {
     return this.hasQuorum &&
-      this.members.every(({ isRunning, isLearner }) => isRunning && !isLearner);
+      (!this.isStrict || this.members.every(({ isRunning, isLearner }) => isRunning && !isLearner));
   }
 
   add(hostname: string, address: string, isLearner: boolean): Member {
@@ -47,6 +66,7 @@ export class Etcd {
       isLearner,
       isRunning: true,
     };
+    OWNERS.set(member, this);
     this.members = [...this.members, member];
     return member;
   }
