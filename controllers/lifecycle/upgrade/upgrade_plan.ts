@@ -181,14 +181,17 @@ function observeImage(record: MachineUpgradeSpec, facts: UpgradeFacts): Changes 
   const installed = identify(seen, record.installed ?? facts.first, wanted);
   if (isSameImage(installed, wanted)) {
     const recovered = { failure: "", log: [], unhealthyImage: undefined };
-    return { ...aim, installed, ...(facts.health?.isPassed ? recovered : {}) };
+    return { ...aim, installed, joinedVersion: "", ...(facts.health?.isPassed ? recovered : {}) };
   }
   if (record.installed === undefined && facts.hasOwnImage()) {
     return { ...aim, installed: facts.first ?? wanted, adopted: true };
   }
+  if (record.installed === undefined) {
+    return { ...aim, installed, joinedVersion: installed.version };
+  }
   if (isRetried) return { ...aim, installed, adopted: false };
   // After a restore, the record may be older than the image, although no upgrade has failed.
-  const isRestored = facts.slotState.restoreHold !== undefined && record.installed !== undefined;
+  const isRestored = facts.slotState.restoreHold !== undefined;
   if (record.adopted || isRestored) return aim;
   if (!isSameImage(record.installed, wanted)) return { ...aim, installed };
   const failure = whyNewerThanDesired(installed, wanted);

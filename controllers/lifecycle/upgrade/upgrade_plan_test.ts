@@ -398,3 +398,10 @@ Deno.test("only the undo of a failed image does not wait for the machine to get 
   strictEqual(plan({}, facts).spec.slotRequest, SlotRequest.NONE);
   strictEqual(plan({ unhealthyImage: OLD }, facts).spec.slotRequest, SlotRequest.UNHEALTHY);
 });
+
+Deno.test("the version with which a machine has joined is kept until it runs the desired one", () => {
+  const joined = recordAfter({ installed: undefined }, { seen: V14, isAdmitted: false });
+  strictEqual(joined.joinedVersion, V14.version);
+  strictEqual(recordAfter({ ...joined, rounds: 1 }, { seen: V14 }).joinedVersion, V14.version);
+  strictEqual(recordAfter(joined, { seen: NEW }).joinedVersion, "");
+});

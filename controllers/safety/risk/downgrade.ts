@@ -62,9 +62,10 @@ export function findTalosDowngrade(
 ): Risk[] {
   const external = findExternalTalosDowngrade(record, wanted);
   if (external.length > 0) return external;
-  const { installed, target, step, rounds } = record;
+  const { installed, target, step, rounds, joinedVersion } = record;
+  if (installed === undefined || installed.version === joinedVersion) return [];
   const had = [status?.lastUpgradeVersion, status?.currentUpgradeVersion];
-  if (installed === undefined || rounds === 0 && !had.includes(installed.version)) return [];
+  if (rounds === 0 && !had.includes(installed.version)) return [];
   const newer = [installed, step === Step.NONE ? undefined : target]
     .find((image) => image !== undefined && isLowerVersion(wanted.talos, image.talos));
   return newer === undefined ? [] : [downgrade("Talos", newer.version, wanted.version)];

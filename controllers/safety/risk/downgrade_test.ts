@@ -32,6 +32,9 @@ Deno.test("a Talos downgrade is found from the start of an upgrade until its rol
   deepStrictEqual(changes({ installed: NEW, target: OLD, step: Step.INSTALL }, ...during), found);
   deepStrictEqual(changes({ installed: OLD, target: OLD, rounds: 2 }, ...during), []);
   deepStrictEqual(changes({ installed: NEW }, OLD.version), [], "it has joined with that version");
+  const interrupted = { installed: NEW, target: OLD, rounds: 1 };
+  deepStrictEqual(changes(interrupted, OLD.version), found);
+  deepStrictEqual(changes({ ...interrupted, joinedVersion: NEW.version }, OLD.version), []);
 });
 
 Deno.test("a Kubernetes downgrade is found while any component is newer", () => {
