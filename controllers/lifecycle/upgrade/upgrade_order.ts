@@ -164,7 +164,7 @@ function nextControlPlane(
           ),
           lost.map(({ metadata }) => metadata.id),
         ),
-      WaitKind.BLOCKED,
+      lost.length === 0 ? WaitKind.NONE : WaitKind.BLOCKED,
     );
   }
   const isPair = machines.filter(hasEtcd).length === 2;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { WaitKind } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
@@ -16,6 +17,7 @@ const SPECS = {
   ">": { standing: UpgradeState.UPGRADING, step: 3 },
   "?": { standing: UpgradeState.CHECKING },
   "a": { standing: UpgradeState.AWAY },
+  "r": { standing: UpgradeState.AWAY, reasonCode: "TalosUpgradeInProgress" },
   "l": { standing: UpgradeState.LOCKED, failure: "went back" },
   "f": { standing: UpgradeState.FAILED, failure: "went back" },
   "u": { standing: UpgradeState.UNFIT, error: "no extension" },
@@ -102,4 +104,10 @@ Deno.test("orderUpgrades() takes a machine that a pause exempts first, where the
     const { next } = orderUpgrades({ ...facts, isReverting: false, heldMachines });
     strictEqual(next[0]?.metadata.id, first, `${picture} except ${exempt}`);
   }
+});
+
+Deno.test("a control plane that reboots does not block the upgrade, unlike one that is lost", () => {
+  const waitOf = (picture: string) =>
+    orderUpgrades({ ...factsOf(picture), isReverting: false }).wait;
+  deepStrictEqual(["+r+ .", "+a+ ."].map(waitOf), [WaitKind.NONE, WaitKind.BLOCKED]);
 });
