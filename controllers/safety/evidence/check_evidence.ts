@@ -29,6 +29,7 @@ import {
   type AnsweredCheck,
   baselineOfChecks,
   changeMsOf,
+  countInService,
   hasFailedElsewhere,
   hasLostMachine,
   judgeChecks,
@@ -102,13 +103,13 @@ export async function withHealthChecks<T extends Observed>(
   const listMembers = () =>
     reader.list(ClusterMachineStatus, { labels: { [LABEL_CLUSTER]: cluster } });
   if (before === "new") {
-    const { length: machines } = await listMembers();
+    const machines = countInService(await listMembers(), ports.clock.nowMs());
     const taken = baselineOfChecks(await ask(checks, 0), {
       earlier: await listEarlierBaselines(id, cluster, reader),
       boot,
       nowMs: ports.clock.nowMs(),
     });
-    return { ...observed, evidence: { ...evidence, healthChecks: { ...taken, machines } } };
+    return { ...observed, evidence: { ...evidence, healthChecks: { ...taken, ...machines } } };
   }
   const set = await reader.find(MachineSetSlots, labels[LABEL_MACHINE_SET] ?? "");
   const holdsSlot = set?.spec.slots.some((slot) => slot.machine === id);

@@ -111,13 +111,29 @@ export function hasFailedElsewhere(
   });
 }
 
-/** Whether a machine has left the cluster since the baseline. A check may never recover from that. */
+/** Counts the machines that are in service, for a baseline. */
+export function countInService(
+  members: readonly Resource<typeof ClusterMachineStatus>[],
+  nowMs: number,
+): Pick<HealthCheckBaseline, "machines" | "unavailable"> {
+  const unavailable = members.filter(({ metadata, spec }) => {
+    const since = spec.unreadySince ?? spec.silentSince;
+    return !(ANNOTATION_WAS_READY in metadata.annotations) ||
+      since !== undefined && instantMs(since) < nowMs - UNNOTICED_MS;
+  }).map(({ metadata }) => metadata.id);
+  return { machines: members.length - unavailable.length, unavailable };
+}
+
+/** Whether a machine that was in service at the baseline has left. A check may never recover from that. */
 export function hasLostMachine(
   members: readonly Resource<typeof ClusterMachineStatus>[],
-  { time, machines }: HealthCheckBaseline,
+  { time, machines, unavailable }: HealthCheckBaseline,
 ): boolean {
-  const older = members.filter(({ metadata }) => instantMs(metadata.created) <= instantMs(time));
-  return older.length < machines;
+  const others = new Set(unavailable);
+  const remaining = members.filter(({ metadata: { id, created } }) =>
+    instantMs(created) <= instantMs(time) && !others.has(id)
+  );
+  return remaining.length < machines;
 }
 
 /** The findings of the checks that the baseline has, and the first check that is awaited. */
