@@ -11,6 +11,7 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
+import { codeOf } from "../../../lib/base/errors.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import { withoutJoinDocuments } from "../../../talos/config/adoption/join_documents.ts";
 import { argumentName } from "../../../resources/talos/kernel_arguments.ts";
@@ -45,7 +46,7 @@ export function rejoinSchematic(text: string, joinArgs: readonly string[]): stri
     ? changeEmbeddedConfig(text, withoutJoinDocuments(embeddedConfigOf(text)))
     : text;
   const named = withArguments(own, joinArgs.filter((arg) => joinCaOfArgument(arg) === "")) ?? own;
-  const trusting = schematicWithJoinCa(named, ca);
+  const trusting = unlessInvalid(() => schematicWithJoinCa(named, ca)) ?? named;
   return trusting === text ? undefined : trusting;
 }
 
@@ -71,8 +72,18 @@ export function namesOtherServer(text: string, joinArgs: readonly string[]): boo
 
 function embedsOtherServer(text: string, joinArgs: readonly string[]): boolean {
   if (!text.includes("SideroLinkConfig")) return false;
-  const { sideroLinkApiUrl } = configFacts(parseDocuments(embeddedConfigOf(text)));
-  return isOtherServer(sideroLinkApiUrl, joinArgs);
+  const documents = unlessInvalid(() => parseDocuments(embeddedConfigOf(text))) ?? [];
+  return isOtherServer(configFacts(documents).sideroLinkApiUrl, joinArgs);
+}
+
+/** The image factory accepts any text as a configuration. One that Talos cannot read is kept as it is. */
+function unlessInvalid<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (codeOf(error) !== "invalidArgument") throw error;
+    return undefined;
+  }
 }
 
 function joinUrlOf(args: readonly string[]): string | undefined {

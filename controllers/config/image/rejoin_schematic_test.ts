@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { strictEqual } from "node:assert/strict";
+import { argumentsWithJoinCa } from "./join_ca_arguments.ts";
 import { namesOtherServer, rejoinSchematic } from "./rejoin_schematic.ts";
 
 const ARGS = [
@@ -91,4 +92,13 @@ Deno.test("rejoinSchematic() keeps an embedded join document of this server", ()
   const own = embedding("kind: SideroLinkConfig\napiUrl: grpc://batuta.example:8090");
   strictEqual(namesOtherServer(own, ARGS), false);
   strictEqual(rejoinSchematic(own, ARGS)?.includes("SideroLinkConfig"), true);
+});
+
+Deno.test("rejoinSchematic() keeps an embedded configuration that is no valid YAML", () => {
+  const broken = embedding("kind: SideroLinkConfig\napiUrl: [unclosed");
+  strictEqual(namesOtherServer(broken, ARGS), false);
+  for (const args of [ARGS, argumentsWithJoinCa(ARGS, "a CA")]) {
+    const made = rejoinSchematic(broken, args) ?? "";
+    strictEqual(made.includes("[unclosed") && made.includes(LIST), true, made);
+  }
 });
