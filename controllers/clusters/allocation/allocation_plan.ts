@@ -175,6 +175,7 @@ function specOf(set: SetResource, facts: AllocationFacts) {
     missing: isFixed
       ? countMissing(set, members) - supply.free.length
       : Number(sizeOf(set) > 0 && unsettledMs > 0),
+    isSettling: unsettledMs > 0,
     misfits: [...misfits],
     former: former.slice(-MAX_FORMER_MEMBERS),
   };

@@ -8,6 +8,7 @@
  */
 
 import { createHash } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
@@ -24,6 +25,7 @@ import {
   oldSystemDiskIdOf,
   resolveInstallDisk,
 } from "./install_disk_choice.ts";
+import { ALLOCATION_INPUTS, hasPendingAllocation } from "./pending_allocations.ts";
 import { chosenBy } from "./install_disk_selection.ts";
 import { wasConfigured } from "./installation_plan.ts";
 import { type FactsOf, one, quiet } from "../../../lib/cosi/inputs.ts";
@@ -34,7 +36,10 @@ const INPUTS = {
   ...DISK_CHOICE_INPUTS,
   installation: one(MachineInstallation),
   applied: quiet(one(ClusterMachineConfigStatus)),
+  ...ALLOCATION_INPUTS,
 };
+
+const ALLOCATION_POLL_MS = 1_000;
 
 export function machineInstallDiskStatusController(): Controller {
   return defineController({
@@ -42,6 +47,13 @@ export function machineInstallDiskStatusController(): Controller {
     primary: MachineStatus,
     inputs: INPUTS,
     output: MachineInstallDiskStatus,
+    async gather({ metadata, spec }, reader, { inputs: { node, current } }) {
+      const planned = node ? [] : current?.spec.disksWhenFree ?? [];
+      const hasOtherDisks = planned.length > 0 &&
+        !isDeepStrictEqual(planned, spec.hardware?.blockdevices);
+      // A plan has read the stored disks, and a set may be about to take the machine for it.
+      return { mayBeTaken: hasOtherDisks && await hasPendingAllocation(metadata.id, reader) };
+    },
     plan: planMachineInstallDiskStatus,
   });
 }
@@ -49,9 +61,9 @@ export function machineInstallDiskStatusController(): Controller {
 /** Selects the install disk. */
 export function planMachineInstallDiskStatus(
   machine: Resource<typeof MachineStatus>,
-  facts: FactsOf<typeof INPUTS>,
+  facts: FactsOf<typeof INPUTS> & { readonly mayBeTaken?: boolean },
 ): Plan<typeof MachineInstallDiskStatus> {
-  const { node, patches, current, installation, applied } = facts;
+  const { node, patches, current, installation, applied, mayBeTaken } = facts;
   const devices = machine.spec.hardware?.blockdevices ?? [];
   const { talosVersion } = machine.spec;
   const checked = checkDisks(devices, { destroysArrays: canDestroyArrays(talosVersion) });
@@ -73,8 +85,10 @@ export function planMachineInstallDiskStatus(
   const isInstalled = hasSystem || isKept && Boolean(installation?.spec.systemDisk);
   const cluster = isInstalled ? undefined : patches?.metadata.labels[LABEL_CLUSTER];
   const selection = JSON.stringify([chosenBy(facts), disks]);
+  const disksWhenFree = node || mayBeTaken ? current?.spec.disksWhenFree ?? [] : devices;
   return {
     kind: "write",
+    ...mayBeTaken && { retryAfterMs: ALLOCATION_POLL_MS },
     labels: cluster === undefined ? {} : { [LABEL_CLUSTER]: cluster },
     spec: {
       disk,
@@ -82,7 +96,7 @@ export function planMachineInstallDiskStatus(
       choice,
       dataDiskIds,
       systemDiskId: systemDiskId || oldSystemDiskIdOf(checked),
-      disksWhenFree: hasSystem || patches ? [] : node ? current?.spec.disksWhenFree ?? [] : devices,
+      disksWhenFree: hasSystem || patches ? [] : disksWhenFree,
       disks,
       selectionHash: createHash("sha256").update(selection).digest("hex"),
     },
