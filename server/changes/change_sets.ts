@@ -37,7 +37,7 @@ import {
   tryChanges,
 } from "../view/preview/trial.ts";
 import { checkJoiningMachines } from "./joining_machines.ts";
-import { planOf } from "./plan.ts";
+import { hasRenamedDisk, planOf } from "./plan.ts";
 import { addResourceDiffs } from "./resource_diffs.ts";
 import { isDecryptedSecret, trySecret } from "./secret_steps.ts";
 import { forecastForced } from "./write_risks.ts";
@@ -56,6 +56,8 @@ export interface ChangeSetOptions extends Omit<PreviewOptions, "state">, WriterO
 export interface ApplyOptions {
   readonly force?: boolean;
   readonly fingerprint?: string;
+  /** For a forced apply without `fingerprint`, which waives all risks of machines: the reviewed plan's. */
+  readonly reviewed?: string;
 }
 
 /**
@@ -149,20 +151,24 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
         };
         return planOf(trial, replyOf(trial, await predict(trial)));
       }),
-    async apply(changes, requester, { force = false, fingerprint = "" } = {}) {
-      const { plan, ...writes } = await inTurn(requester, async () => {
+    async apply(changes, requester, { force = false, fingerprint = "", reviewed = "" } = {}) {
+      const { plan, isOutdated, ...writes } = await inTurn(requester, async () => {
         const checks = { ...options, ...extendPolicy && { extendPolicy } };
         const trial = await tryChanges(checks, changes, requester, tryAs(requester)).then(
           withResizes,
         );
+        const whole = force && fingerprint + reviewed === "" ? undefined : await predict(trial);
         const predicted = force && fingerprint === ""
-          ? await forecastForced(trial, predict)
-          : await predict(trial);
+          ? await forecastForced(trial, async () => whole ?? await predict(trial))
+          : whole;
+        const fingerprintOf = () => planOf(trial, replyOf(trial, whole)).fingerprint;
         const { steps, deletions } = trial;
-        const waived = force && predicted?.problems.length &&
-          planOf(trial, replyOf(trial, predicted)).fingerprint === fingerprint;
+        const waived = force && predicted?.problems.length && fingerprintOf() === fingerprint;
         const plan = planOf(trial, replyOf(trial, waived ? undefined : predicted));
-        return { plan: waived ? { ...plan, fingerprint } : plan, steps, deletions };
+        const isOutdated = reviewed === ""
+          ? !waived && fingerprint !== "" && fingerprint !== plan.fingerprint
+          : reviewed !== fingerprintOf();
+        return { plan: waived ? { ...plan, fingerprint } : plan, isOutdated, steps, deletions };
       });
       if (plan.preview?.problems.length !== 0) return create(ApplyChangesReplySchema, { plan });
       const risks = unacknowledgedOf(plan.preview).map(describeRisk);
@@ -171,7 +177,7 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
         const failure = problemOf(0, new CodedError("failedPrecondition", text));
         return create(ApplyChangesReplySchema, { plan, failure });
       }
-      if (fingerprint !== "" && fingerprint !== plan.fingerprint && writes.steps.length > 0) {
+      if (writes.steps.length > 0 && (isOutdated || hasRenamedDisk(options.state, plan))) {
         const failure = problemOf(0, planChanged());
         return create(ApplyChangesReplySchema, { plan, failure });
       }
@@ -181,7 +187,7 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
 }
 
 /** The refusal of changes whose fingerprint is not the reviewed one. */
-export function planChanged(): CodedError {
+function planChanged(): CodedError {
   return new CodedError(
     "aborted",
     "Cannot apply the changes: their plan has changed since it was reviewed; " +

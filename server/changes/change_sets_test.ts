@@ -191,6 +191,18 @@ Deno.test("a change set with a fingerprint is written only while its plan is the
   deepStrictEqual((await site.apply(changes, await site.plan(changes))).written, [0]);
 });
 
+Deno.test("a forced change set is written only while its reviewed plan is the same", async () => {
+  await using site = await start();
+  await site.apply(FIRST);
+  const changes = [patch("p", "machine: {env: {A: c}}")];
+  const review = async () => ({ force: true, reviewed: (await site.plan(changes)).fingerprint });
+  const outdated = await review();
+  await site.apply([patch("p", "machine: {env: {A: d}}")]);
+  const { written, failure } = await site.apply(changes, outdated);
+  deepStrictEqual([written, failure?.code], [[], Code.Aborted]);
+  deepStrictEqual((await site.apply(changes, await review())).written, [0]);
+});
+
 Deno.test("a change waits for an earlier deletion, also when the set is repeated", async () => {
   await using site = await start("Admin");
   const machineClass = put(MachineClass, "c", { spec: { matchLabels: ["a"] } });

@@ -6,6 +6,8 @@ import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import { checkDisks, physicalDisksOf } from "../../controllers/config/install/usable_disks.ts";
 import { parseMachineId } from "../../lib/base/ids.ts";
+import { MachineInstallDiskStatus } from "../../resources/machine/installation.ts";
+import { LABEL_MACHINE } from "../../resources/labels.ts";
 import { refOf } from "../../lib/cosi/resource.ts";
 import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
 import { peekResource, type StateView } from "../../lib/cosi/typed.ts";
@@ -16,13 +18,14 @@ import {
   type PreviewReply,
   Weight,
 } from "../../proto/gen/batuta/preview_pb.ts";
+import type { InstallDisk } from "../../proto/gen/batuta/disk_pb.ts";
 import { ConfigSecret } from "../../resources/config/config_secret.ts";
 import { MachineStatus } from "../../resources/machine/machine.ts";
 import { RiskAcknowledgement } from "../../resources/risk/risk.ts";
 import { managerOf } from "../../resources/git_sources/managed.ts";
 import type { Trial } from "../view/preview/trial.ts";
 import { findUnusedPatches } from "./unused_patches.ts";
-import { describeContent, hasNoKnownFormat } from "../../resources/machine/disks.ts";
+import { describeContent, hasNoKnownFormat, identifyDisks } from "../../resources/machine/disks.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 
 /** Builds the plan, without the diffs of its resources. */
@@ -97,11 +100,13 @@ function fingerprintOf(
     if (weight !== Weight.DATA_LOSS) continue;
     hash.update(JSON.stringify([ref?.id, count, machines.toSorted()]));
   }
-  const named = new Set(steps.map(({ ref }) => ref.id));
+  const named = new Set(
+    steps.flatMap(({ ref, draft }) => [ref.id, draft?.metadata.labels[LABEL_MACHINE]]),
+  );
   const installs = Object.entries(installDisks).map(([machine, disk]) =>
     named.has(machine) || !hasNoKnownFormat(disk)
       ? JSON.stringify([machine, disk.id, describeContent(disk.content)])
-      : describeChoiceOfDisks(context.before, machine)
+      : describeChoiceOfDisks(context.before, machine, disk)
   );
   hash.update(installs.sort().join(""));
   // Only a plan that was reviewed with problems can be forced.
@@ -113,9 +118,19 @@ function fingerprintOf(
  * The disks among which the server chooses, without their IDs; empty if there is only one. So a class
  * may take an equal machine, as when two clusters grow at once, but new data cannot change the disk.
  */
-function describeChoiceOfDisks(state: StateView, machine: string): string {
+function describeChoiceOfDisks(state: StateView, machine: string, chosen: InstallDisk): string {
   const devices = peekResource(state, MachineStatus, machine)?.spec.hardware?.blockdevices ?? [];
   const disks = physicalDisksOf(checkDisks(devices))
     .map(({ device }) => `${device.size} ${hasNoKnownFormat(device)}`);
-  return disks.length > 1 ? JSON.stringify(disks.sort()) : "";
+  return disks.length > 1 ? JSON.stringify([String(chosen.size), disks.sort()]) : "";
+}
+
+/** Whether a free machine has booted since the forecast, and the path of its install disk has changed. */
+export function hasRenamedDisk(state: StateView, { preview }: ChangePlan): boolean {
+  return Object.entries(preview?.installDisks ?? {}).some(([machine, planned]) => {
+    const { disksWhenFree = [] } = peekResource(state, MachineInstallDiskStatus, machine)?.spec ??
+      {};
+    return identifyDisks(disksWhenFree)
+      .some(({ id, path }) => id === planned.id && path !== planned.path);
+  });
 }

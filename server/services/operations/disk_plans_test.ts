@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { hasRenamedDisk } from "../../changes/plan.ts";
 import { putResource } from "../../../lib/cosi/typed.ts";
 import { DiskContent_Kind as Kind } from "../../../proto/gen/batuta/disk_pb.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
@@ -15,7 +16,10 @@ import {
   LABEL_STATIC_MACHINE,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { MachineInstallDiskConfig } from "../../../resources/machine/installation.ts";
+import {
+  MachineInstallDiskConfig,
+  MachineInstallDiskStatus,
+} from "../../../resources/machine/installation.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { CLUSTER, MACHINE, WORKER } from "../../api/testing_rules.ts";
@@ -130,6 +134,47 @@ Deno.test("a class may take an equal machine after its plan, but not another dis
   await report(4);
   await report(5, Kind.EMPTY, Kind.EMPTY);
   strictEqual(await apply(), "");
+});
+
+Deno.test("a class is refused if a boot has given the path of its plan to another disk", async () => {
+  await using pool = await startPool();
+  const disksOf = (...sizes: bigint[]) =>
+    sizes.map((size, at) => ({
+      devPath: `/dev/sd${"ab"[at]}`,
+      serial: String(size),
+      size: size * 10n ** 10n,
+      content: { kind: Kind.EMPTY },
+    }));
+  const boot = (...sizes: bigint[]) =>
+    putResource(pool.state, MachineStatus, {
+      id: uuid(4),
+      labels: { [LABEL_READY_TO_USE]: "", rack: "" },
+      spec: {
+        talosVersion: "v1.12.9",
+        connected: true,
+        maintenance: true,
+        hardware: { blockdevices: disksOf(...sizes) },
+      },
+    });
+  await boot(1n, 2n);
+  await putResource(pool.state, MachineInstallDiskConfig, {
+    id: uuid(4),
+    spec: { disk: "/dev/sda" },
+  });
+  const changes = [pool.size(4)];
+  const plan = await pool.changeSets.plan(changes, pool.admin);
+  const apply = async () => refusalOf(await pool.changeSets.apply(changes, pool.admin, plan));
+  await boot(2n, 1n);
+  match(await apply(), /has changed/);
+  const reportWhenFree = (...sizes: bigint[]) =>
+    putResource(pool.state, MachineInstallDiskStatus, {
+      id: uuid(4),
+      spec: { disksWhenFree: disksOf(...sizes) },
+    });
+  await reportWhenFree(1n, 2n);
+  strictEqual(hasRenamedDisk(pool.state, plan), false);
+  await reportWhenFree(2n, 1n);
+  strictEqual(hasRenamedDisk(pool.state, plan), true);
 });
 
 Deno.test("a machine whose named disk has data is added only with an acknowledgement", async () => {

@@ -25,10 +25,9 @@ import {
 import { ActionSchema, type Change, ChangeSchema } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
-import { type ChangeSets, planChanged } from "../../changes/change_sets.ts";
+import type { ChangeSets } from "../../changes/change_sets.ts";
 import { getReadable, type HistorySources } from "../../changes/history/readable.ts";
 import { createFilteredView, readRef } from "../../view/filtered_view.ts";
-import { problemOf } from "../../view/preview/reply.ts";
 import type { Requester } from "../../view/preview/trial.ts";
 import type { Expansion } from "./expansion.ts";
 import { expandRevert } from "./revert.ts";
@@ -135,10 +134,10 @@ async function runOnce(
   ) => [...own, ...[...new Set(ids)].map((id) => acknowledgementOf(id))];
   let changes = withAcknowledgements(acceptRisks);
   const owners = changeSets.owners(own, requester);
-  // A forced apply takes no fingerprint. Only a pause may differ from its review: it stops changes.
+  // Only a pause may differ from its review: it stops changes.
   const isPause = operation.case === "rollout" && operation.value.verb === "pause";
-  const isCompared = isForced && fingerprint !== "" && !isPause && own.length > 0;
-  const needsPlan = dryRun || accepts || check || isCompared;
+  const reviewed = isPause ? "" : fingerprint;
+  const needsPlan = dryRun || accepts || check;
   let plan = needsPlan ? await changeSets.plan(changes, requester) : undefined;
   if (plan !== undefined && isValid(plan)) await check?.();
   const accepted = accepts?.(plan?.preview?.risks ?? []).map(({ id }) => id) ?? [];
@@ -147,13 +146,10 @@ async function runOnce(
     if (dryRun) plan = await changeSets.plan(changes, requester);
   }
   if (isForced && plan?.preview !== undefined && isValid(plan)) plan.preview.problems = [];
-  if (isCompared && !dryRun && plan?.fingerprint !== fingerprint) {
-    return create(ApplyChangesReplySchema, { plan, failure: problemOf(0, planChanged()), changes });
-  }
   const reply = dryRun ? create(ApplyChangesReplySchema, { plan }) : await changeSets.apply(
     changes,
     { ...requester, ...precondition && { precondition } },
-    isForced ? { force: true } : { fingerprint },
+    isForced ? { force: true, reviewed } : { fingerprint },
   );
   const ref = reply.plan?.resources[0]?.ref;
   reply.plan?.preview?.actions.push(
