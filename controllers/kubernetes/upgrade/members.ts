@@ -127,6 +127,16 @@ export async function readMembers(
   return members.sort((a, b) => Number(b.isControlPlane) - Number(a.isControlPlane));
 }
 
+const DISABLED = new WeakMap<Uint8Array, Member["disabled"]>();
+
+/** Every reconcile of an upgrade asks, and parsing a configuration costs more than all the rest. */
+function listDisabled(config: Uint8Array): Member["disabled"] {
+  return DISABLED.getOrInsertComputed(config, () => {
+    const documents = parseDocuments(new TextDecoder().decode(config));
+    return COMPONENTS.filter((each) => settingsOf(documents, each).isDisabled);
+  });
+}
+
 function memberOf(
   { metadata: { id, labels } }: Resource<typeof ClusterMachine>,
   facts: FactsOf<typeof OF_MACHINE>,
@@ -138,12 +148,9 @@ function memberOf(
   const isAnswered = applied?.spec.clusterMachineConfigVersion === String(config?.metadata.version);
   const configError = config?.spec.generationError ||
     (isAnswered ? applied.spec.lastConfigError : "");
-  const documents = isControlPlane
-    ? parseDocuments(new TextDecoder().decode(config?.spec.data))
-    : [];
   return {
     id,
-    disabled: COMPONENTS.filter((each) => settingsOf(documents, each).isDisabled),
+    disabled: isControlPlane && config ? listDisabled(config.spec.data) : [],
     name: status?.metadata.labels[LABEL_NODE_NAME] ?? id,
     isControlPlane,
     absence: absenceOf(facts),
