@@ -2,6 +2,7 @@
 
 /** The operations that take a whole cluster down. They follow when all others have ended. @module */
 
+import type { Machine } from "../world/machine.ts";
 import { put, remove } from "../../../server/changes/testing.ts";
 import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -43,8 +44,9 @@ export async function restoreEtcd(site: Site): Promise<void> {
   const planes = user.staying(true);
   for (const machine of planes) machine.switchOn();
   const without = planes.filter(({ isDead }) => isDead).map(({ id }) => id);
+  const answers = (each: Machine): boolean => each.isReachable && !each.isGoingDown;
+  await waitUntil(site, LIMIT_MS, () => planes.every((each) => each.isDead || answers(each)));
   await waitUntil(site, 30_000);
-  await waitUntil(site, LIMIT_MS, () => planes.every((each) => each.isDead || each.isReady));
   await prepare(site);
   const { members: old } = world.etcd;
   world.command("restore etcd");
