@@ -6,20 +6,14 @@ import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { messageOf } from "../../../lib/base/reason.ts";
 import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import { MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
 import {
   MachineUpgradeSpec_Standing as UpgradeState,
   MachineUpgradeSpec_Step as Step,
 } from "../../../proto/gen/batuta/upgrade_pb.ts";
-import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
-import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import type { SlotState } from "../../safety/guards/slot_state.ts";
-import type { LiveStatus } from "../../shared/live_status.ts";
 import { type Changes, imageToInstall, type UpgradeFacts } from "./upgrade_facts.ts";
 import { planMachineUpgrade } from "./upgrade_plan.ts";
 import {
@@ -28,68 +22,11 @@ import {
   MachineDisruptionSpecSchema,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { fakeFinalCheck } from "../../rollout/disruption/testing.ts";
+import { NEW, OLD, plan, recordAfter, running, TURN } from "./testing_plan.ts";
 
-const OLD = { version: "1.12.11", talos: "1.12.11", schematic: "a" };
-const NEW = { version: "1.13.9", talos: "1.13.9", schematic: "a" };
 const LATE = { nowMs: 16 * 60_000 };
 const OFF = { live: undefined, seen: undefined };
-const TURN: SlotState = {
-  slot: create(MachineSlotSchema, { number: 7n }),
-  others: [],
-  joinsEtcd: false,
-  clusterLock: undefined,
-  machineLock: undefined,
-};
 const LOCKED = { slotState: { ...TURN, machineLock: RolloutReason.MachineLocked() } };
-
-function running(ready: boolean): LiveStatus {
-  return create(TalosMachineStatus.schema, {
-    stage: Stage.MACHINE_STAGE_RUNNING,
-    status: { ready },
-  });
-}
-
-/** The plan for a machine that may begin. */
-function plan(record: Changes, facts: Partial<UpgradeFacts>) {
-  const stored = { installed: OLD, target: NEW, boot: "1", since: timestampFromMs(0), ...record };
-  return planMachineUpgrade(
-    fakeResource(ClusterMachine, "m", {}),
-    {
-      current: fakeResource(MachineUpgrade, "m", stored),
-      wanted: NEW,
-      isDecided: true,
-      whyUnfit: () => undefined,
-      findRisks: () => ({ image: [], hold: undefined }),
-      schematicError: undefined,
-      first: OLD,
-      isConfigured: true,
-      isTooOld: false,
-      hasNodeToken: true,
-      hasOwnImage: () => false,
-      boot: "1",
-      live: running(true),
-      seen: OLD,
-      health: undefined,
-      slotState: TURN,
-      isAdmitted: true,
-      attempt: "",
-      disruption: undefined,
-      drainTimeoutMs: 300_000,
-      hasPinnedEtcd: () => false,
-      nowMs: 0,
-      ...facts,
-    },
-  );
-}
-
-/** The record that a plan stores. */
-function recordAfter(record: Changes, facts: Partial<UpgradeFacts>): Changes {
-  const { $typeName: _, $unknown: __, ...fields } = create(
-    MachineUpgrade.schema,
-    plan(record, facts).spec,
-  );
-  return fields;
-}
 
 /** Phase, step, call and what becomes of the slot. */
 function decide(record: Changes, facts: Partial<UpgradeFacts>): string {
