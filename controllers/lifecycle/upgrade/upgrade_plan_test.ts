@@ -15,7 +15,6 @@ import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { type Changes, imageToInstall, type UpgradeFacts } from "./upgrade_facts.ts";
-import { planMachineUpgrade } from "./upgrade_plan.ts";
 import {
   DrainWait,
   MachineDisruptionSpec_Step as DisruptionStep,
