@@ -17,6 +17,8 @@ import { cpuUsage } from "node:process";
 import { parseArgs } from "node:util";
 import { SEED, seeds } from "../../lib/base/testing_seed.ts";
 import { simulateAdoption } from "./clusters/adoption.ts";
+import { simulateDepartures } from "./clusters/departures.ts";
+import { simulateStatuses } from "./clusters/statuses.ts";
 import { simulateClusters } from "./clusters/life.ts";
 import { simulateKubernetesUpgrade } from "./rollouts/kubernetes_seeds.ts";
 import { simulatePowerCycle } from "./rollouts/power_cycle.ts";
@@ -38,6 +40,7 @@ const SIMULATIONS: ReadonlyMap<string, Simulation> = new Map([
   ["adoption", simulateAdoption],
   ["bad-change", simulateBadChange],
   ["clusters", simulateClusters],
+  ["departures", simulateDepartures],
   ["engine", simulate],
   ["kubernetes", simulateKubernetesUpgrade],
   ["power-cycle", simulatePowerCycle],
@@ -47,14 +50,19 @@ const SIMULATIONS: ReadonlyMap<string, Simulation> = new Map([
   ["safety", simulateSafety],
   ["services", simulateServices],
   ["staged-upgrade", simulateStagedUpgrade],
+  ["statuses", simulateStatuses],
   ["upgrade", simulateUpgrade],
 ]);
 
-/** Runs `count` consecutive seeds in a full run, and else a third. Throws at the first that fails. */
-export async function simulateSeeds(name: string, count: number): Promise<void> {
+/** Runs `count` consecutive seeds in a full run, and else `usual`. Throws at the first that fails. */
+export async function simulateSeeds(
+  name: string,
+  count: number,
+  usual = Math.ceil(count / 3),
+): Promise<void> {
   const run = SIMULATIONS.get(name);
   if (run === undefined) throw new TypeError(`There is no simulation "${name}"`);
-  for (const seed of seeds(Math.ceil(count / 3), count)) {
+  for (const seed of seeds(usual, count)) {
     const { problems } = await run(seed);
     if (problems.length > 0) throw new Error(describeFailure(name, seed, problems));
   }

@@ -41,7 +41,8 @@ import type { Machine } from "../world/machine.ts";
 import type { World } from "../world/world.ts";
 import { Admission } from "./admission.ts";
 
-const STAGES: Readonly<Record<Machine["stage"], Stage>> = {
+/** The stages by the numbers of Talos. */
+export const STAGES: Readonly<Record<Machine["stage"], Stage>> = {
   maintenance: Stage.MACHINE_STAGE_MAINTENANCE,
   booting: Stage.MACHINE_STAGE_BOOTING,
   running: Stage.MACHINE_STAGE_RUNNING,

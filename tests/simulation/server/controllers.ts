@@ -5,11 +5,12 @@
 import { type Adapters, controllerCatalogue } from "../../../controllers/catalogue.ts";
 import type { Controller } from "../../../lib/cosi/controller.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
+import type { StateView } from "../../../lib/cosi/typed.ts";
 import { createHash } from "node:crypto";
 import type { SchematicPort } from "../../../controllers/config/image/schematic_change.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import { createTeardownPort } from "../../../server/start/teardown_port.ts";
+import { createClusterTeardownPort } from "../../../server/start/teardown_port.ts";
 import type { Api } from "./api.ts";
 import { machineCalls, type Network } from "./network.ts";
 import type { Ports } from "./ports.ts";
@@ -92,7 +93,7 @@ export type SimulatedAdapters = {
 
 /** Every controller that takes part in a rollout, and those whose names begin with one of `extra`. */
 export function listRolloutControllers(
-  state: State,
+  state: State & StateView,
   ports: Ports,
   api: Api,
   network: Network,
@@ -131,7 +132,7 @@ export function listRolloutControllers(
     nodes: api.nodePort,
     requests: api.requestPort,
     shutDown: ports.talos.shutDown,
-    teardown: createTeardownPort(state),
+    teardown: createClusterTeardownPort(state),
     history: api.history,
     newUuid: () => String(world.chance.next()),
     lastLogLines: () => Promise.resolve([]),

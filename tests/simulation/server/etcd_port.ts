@@ -154,7 +154,7 @@ export function restorePorts(network: Network): BackupPorts {
     inspect: (target) => read(target, inspect),
     snapshot,
     copy: snapshot,
-    restartKubelet: (target) => write(target, () => world.count("CALL restart the kubelet")),
+    restartKubelet: (target) => write(target, () => {}),
     leave: (target) =>
       write(target, (machine) => {
         oracle.etcd.judgeRestore("leave", machine);

@@ -55,7 +55,12 @@ export class Server {
     world: World,
     oracle: Judge,
     metrics: EngineMetrics,
-    listControllers: (state: State, ports: Ports, api: Api, network: Network) => Controller[],
+    listControllers: (
+      state: State & StateView,
+      ports: Ports,
+      api: Api,
+      network: Network,
+    ) => Controller[],
   ) {
     const { clock, chance } = world;
     this.#world = world;

@@ -52,6 +52,9 @@ export const LAYOUT: Layout = {
   kubernetes: "1.34.1",
 };
 
+/** The controller that starts etcd. Only a run that creates its own clusters needs it. */
+export const BOOTSTRAP = "cluster.ClusterBootstrapStatus";
+
 interface Snapshot {
   readonly resources: readonly RawResource[];
   readonly machines: readonly Pick<Machine, "hostname" | "config" | "boots">[];
@@ -137,8 +140,20 @@ async function createSnapshot(layout: Layout): Promise<Snapshot> {
 }
 
 /** Writes the server's settings, and the user's resources for a cluster of all machines. */
-export async function createResources({ world, user }: RolloutSite, layout: Layout): Promise<void> {
-  const { talos, kubernetes } = layout;
+export async function createResources(site: RolloutSite, layout: Layout): Promise<void> {
+  await configureServer(site, { [layout.talos]: [layout.kubernetes] });
+  await createCluster(site, CLUSTER, layout);
+  for (const isControlPlane of [true, false]) await createSet(site, CLUSTER, isControlPlane);
+  for (const [at, machine] of site.world.machines.entries()) {
+    await site.user.add(machine, at < layout.controlPlanes);
+  }
+}
+
+/** @param offers The Kubernetes versions of each Talos version. */
+export async function configureServer(
+  { user }: RolloutSite,
+  offers: Readonly<Record<string, string[]>>,
+): Promise<void> {
   await user.put(RiskPolicy, RISK_POLICY_ID, { spec: DEFAULT_POLICY });
   await user.put(DefaultJoinToken, "default", { spec: { tokenId: "token" } });
   await user.put(SiderolinkAPIConfig, "config", {
@@ -148,21 +163,37 @@ export async function createResources({ world, user }: RolloutSite, layout: Layo
       logsPort: 8092,
     },
   });
-  await user.put(OfferedTalosVersion, talos, {
-    spec: { version: talos, compatibleKubernetesVersions: [kubernetes] },
-  });
-  await createResource(world.state, ClusterSecret, CLUSTER, {
+  for (const [version, compatibleKubernetesVersions] of Object.entries(offers)) {
+    await user.put(OfferedTalosVersion, version, {
+      spec: { version, compatibleKubernetesVersions },
+    });
+  }
+}
+
+/** Writes a cluster without machine sets. */
+export async function createCluster(
+  { world, user }: RolloutSite,
+  name: string,
+  { talos, kubernetes }: Pick<Layout, "talos" | "kubernetes">,
+  metadata: Omit<Content<typeof Cluster>, "spec"> = {},
+): Promise<void> {
+  await createResource(world.state, ClusterSecret, name, {
     spec: { data: await clusterSecrets() },
   }, "cluster.ClusterSecretsController");
-  await user.put(Cluster, CLUSTER, {
+  await user.put(Cluster, name, {
     spec: { talosVersion: talos, kubernetesVersion: kubernetes },
+    ...metadata,
   });
-  await user.put(ClusterMaintenance, CLUSTER, { spec: {} });
-  for (const isControlPlane of [true, false]) {
-    const { [LABEL_MACHINE_SET]: id = "", ...labels } = labelsOf(isControlPlane);
-    await user.put(MachineSet, id, { spec: { updateStrategy: 1 }, labels });
-  }
-  for (const [at, machine] of world.machines.entries()) {
-    await user.add(machine, at < layout.controlPlanes);
-  }
+  await user.put(ClusterMaintenance, name, { spec: {} });
+}
+
+/** Writes a machine set without machines. */
+export function createSet(
+  { user }: RolloutSite,
+  cluster: string,
+  isControlPlane: boolean,
+  spec: Content<typeof MachineSet>["spec"] = { updateStrategy: 1 },
+): Promise<void> {
+  const { [LABEL_MACHINE_SET]: id = "", ...labels } = labelsOf(isControlPlane, cluster);
+  return user.put(MachineSet, id, { spec, labels });
 }

@@ -166,9 +166,9 @@ export class RolloutUser {
   }
 
   /** Adds a machine that is in maintenance mode to a set. */
-  add({ id }: Machine, isControlPlane: boolean): Promise<void> {
-    this.#world.command("add", `${id} to ${setOf(isControlPlane)}`);
-    return this.put(MachineSetNode, id, { spec: {}, labels: labelsOf(isControlPlane) });
+  add({ id }: Machine, isControlPlane: boolean, cluster = CLUSTER): Promise<void> {
+    this.#world.command("add", `${id} to ${setOf(isControlPlane, cluster)}`);
+    return this.put(MachineSetNode, id, { spec: {}, labels: labelsOf(isControlPlane, cluster) });
   }
 
   /** Requests a reboot as `cluster reboot` does. */

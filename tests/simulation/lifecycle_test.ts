@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// A few seeds of the simulations of a cluster's life. "deno task simulate NAME" runs more.
+
+import { deepStrictEqual } from "node:assert/strict";
+import { simulateClusters } from "./clusters/life.ts";
+import { simulateSeeds } from "./simulate.ts";
+
+/** Lets 10 ms of real time pass at each reading of the clock, as on a busy host. */
+async function onBusyHost<T>(run: () => Promise<T>): Promise<T> {
+  const now = performance.now.bind(performance);
+  let lostMs = 0;
+  performance.now = () => now() + (lostMs += 10);
+  return await run().finally(() => Reflect.deleteProperty(performance, "now"));
+}
+
+Deno.test("the cluster simulation repeats for a seed, also on a busy host", async () => {
+  const run = () => simulateClusters(3, 20);
+  deepStrictEqual(await run(), await onBusyHost(run));
+});
+
+Deno.test("clusters converge, start etcd once, keep its quorum and leave nothing behind", () =>
+  simulateSeeds("clusters", 15, 2));
+
+Deno.test("importing and detaching a cluster changes no machine, whenever the server is killed", () =>
+  simulateSeeds("adoption", 12, 4));
+
+Deno.test("machines leave and etcd keeps its quorum, under random faults", () =>
+  simulateSeeds("departures", 10, 1));
+
+Deno.test("statuses match the machines under random faults and server restarts", () =>
+  simulateSeeds("statuses", 20, 3));
