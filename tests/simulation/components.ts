@@ -345,6 +345,13 @@ export class Components {
     return [["kubelet", kubelet] as const, ...pods].map(([name, { image }]) => [name, image]);
   }
 
+  /** The truth: the Kubernetes CAs of each component that has started, the issuing one first. */
+  get runningAuthorities(): [Program, string][] {
+    if (this.#boot === undefined) return [];
+    const { kubelet, pods } = this.#boot;
+    return [["kubelet", kubelet] as const, ...pods].map(([name, each]) => [name, each.authorities]);
+  }
+
   /** The image of the kubelet that has last reported to Kubernetes. */
   get postedKubeletImage(): string {
     return this.#postedKubeletImage;

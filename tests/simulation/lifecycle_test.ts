@@ -30,3 +30,9 @@ Deno.test("machines leave and etcd keeps its quorum, under random faults", () =>
 
 Deno.test("statuses match the machines under random faults and server restarts", () =>
   simulateSeeds("statuses", 20, 3));
+
+Deno.test("etcd is restored with the expected data although the server crashes at any step", () =>
+  simulateSeeds("restore", 30, 3));
+
+Deno.test("the server and the machines trust each other throughout the rotation of both CAs", () =>
+  simulateSeeds("rotation", 3, 1));

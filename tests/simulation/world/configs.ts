@@ -4,7 +4,12 @@
 
 import { settingsOf } from "../../../talos/config/kubernetes_components.ts";
 import { asText, asTree, asTrees, valueAt } from "../../../adapters/kubernetes/objects.ts";
-import { type ConfigDocument, parseDocuments } from "../../../talos/config/documents.ts";
+import {
+  caCertificatesOf,
+  type ConfigDocument,
+  parseDocuments,
+  trustedKubernetesCas,
+} from "../../../talos/config/documents.ts";
 import type { Flags, Setup } from "../components.ts";
 import { INITIAL_SETTINGS, renderConfig, type Settings } from "../config.ts";
 import { CONTROL_PLANE_PODS } from "../../../lab/kubernetes/runtime.ts";
@@ -71,15 +76,14 @@ export function parseConfig(data: Uint8Array): Config {
   const components = isControlPlane
     ? [...CONTROL_PLANE_PODS, "kubelet" as const]
     : ["kubelet" as const];
-  const authorities = [at("cluster.ca"), ...asTrees(at("cluster.acceptedCAs"))].map(certificateOf);
   const talosCas = [at("machine.ca"), ...asTrees(at("machine.acceptedCAs"))].map(certificateOf);
   return {
     text,
     documents,
     effects: new ConfigEffects(documents),
     images: Object.fromEntries(components.map((name) => [name, settingsOf(documents, name).image])),
-    issuingCa: authorities[0] ?? "",
-    authorities: authorities.join(""),
+    issuingCa: caCertificatesOf(documents)[1] ?? "",
+    authorities: trustedKubernetesCas(documents),
     talosTrust: { issuer: talosCas[0] ?? "", trusts: talosCas.join("") },
     cluster: asText(at("cluster.clusterName") ?? valueAt(ofCluster?.value, "clusterName")),
     isControlPlane,
