@@ -36,3 +36,6 @@ Deno.test("etcd is restored with the expected data although the server crashes a
 
 Deno.test("the server and the machines trust each other throughout the rotation of both CAs", () =>
   simulateSeeds("rotation", 3, 1));
+
+Deno.test("a staged upgrade keeps its waves and its concurrency limit, and upgrades nothing twice", () =>
+  simulateSeeds("staged-upgrade", 4, 1));

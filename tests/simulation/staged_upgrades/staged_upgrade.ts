@@ -1,294 +1,186 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Simulates a staged upgrade across several minor versions, with a failing canary, offline sites,
- * locks, pauses, rollbacks and server kills. The staged upgrade, the state and the validation of its
- * writes are the real ones.
+ * The simulation `staged-upgrade`: several clusters are upgraded across minor versions, with a
+ * failing canary, offline sites, locks, pauses, rollbacks and server crashes.
  *
  * @module
  */
 
-import { create, fromBinary } from "@bufbuild/protobuf";
+import { create } from "@bufbuild/protobuf";
 import { ANONYMOUS } from "../../../access/permissions/principal.ts";
-import { CodedError } from "../../../lib/base/errors.ts";
-import { createState, type StateCore } from "../../../lib/cosi/state/core.ts";
-import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
-import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
-import { peekResource, putResource } from "../../../lib/cosi/typed.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import {
   StagedCluster_State as ClusterState,
   StagedUpgradeCommandSpec_Verb as Verb,
   type StagedUpgradeSpec,
   StagedUpgradeSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
-import { EtcdBackupStoreStatus } from "../../../resources/backup/backup_store.ts";
-import { EtcdManualBackup } from "../../../resources/backup/etcd_backups.ts";
-import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import {
   StagedUpgradeCommand,
   StagedUpgradeConfig,
 } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
-import {
-  StagedManifestSync,
-  StagedUpgrade,
-} from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn } from "../../../resources/staged_upgrades/summary.ts";
-import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
-import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
-import { createAuthorizer } from "../../../server/api/authorizer.ts";
-import { startStagedUpgrades } from "../../../server/services/staged_upgrades/testing.ts";
-import { Chance } from "../chance.ts";
 import type { SimulationResult } from "../simulation.ts";
-import { VirtualClock } from "../virtual_clock.ts";
-import { Site } from "./site.ts";
+import { MINUTE_MS, RolloutSite } from "../world/site.ts";
+import { type FleetCluster, startFleet, TARGET } from "./fleet.ts";
 import { Verifier } from "./verify.ts";
 
 const NAME = "simulated";
-const TICK_MS = 20_000;
-/** The ticks after the faults end, in which the staged upgrade must complete. */
-const FINAL_TICKS = 3_000;
-const TARGET = { talosVersion: "1.14.0", kubernetesVersion: "1.36.0" };
-const OFFERS = {
-  "1.12.11": ["1.34.1", "1.35.0"],
-  "1.13.9": ["1.34.1", "1.35.0", "1.36.0"],
-  "1.14.0": ["1.34.1", "1.35.0", "1.36.0"],
-};
 
-/** One run of the server process. */
-interface Server {
-  readonly upgrades: ReturnType<typeof startStagedUpgrades>;
-  readonly stop: AbortController;
-  /** Kills the process at one of its next writes. */
-  killAt: "before" | "after" | undefined;
-  /** Until then, the statuses of the previous run are unchanged. */
-  readonly staleUntilMs: number;
+/** The time after the faults, in which the staged upgrade must complete. */
+const REST_MS = 8 * 60 * MINUTE_MS;
+
+/** Runs one seed, with faults for this many steps. */
+export async function simulateStagedUpgrade(seed: number, steps = 300): Promise<SimulationResult> {
+  await using site = new RolloutSite(seed);
+  const { world } = site;
+  site.stepMs = 12_000;
+  site.losesEphemeralResources = true;
+  const clusters = await startFleet(site);
+  const run = new Run(site, clusters, await begin(site, clusters));
+  await site.user.edit(StagedUpgradeConfig, NAME, { paused: false });
+  let endMs = Infinity;
+  for (let at = 0; specOf(site).phase !== Phase.COMPLETED && world.problems.length === 0; at++) {
+    if (at === steps) endMs = world.nowMs + REST_MS;
+    await run.step(at >= steps);
+    if (world.nowMs > endMs) world.violate("progress", `it does not end: ${specOf(site).message}`);
+  }
+  if (world.problems.length === 0) run.verifier.checkEnd(TARGET, listFailed(site));
+  return site.resultOf(seed);
 }
 
-class World {
-  readonly clock = new VirtualClock();
-  readonly state: StateCore = createState({ store: openMemoryStore(), clock: this.clock }, []);
-  readonly trace: string[] = [];
-  readonly sites: Site[];
-  verifier: Verifier | undefined;
-  server: Server;
-
-  constructor(readonly chance: Chance) {
-    this.sites = Array.from(
-      { length: 5 + chance.below(6) },
-      (_, at) =>
-        new Site(`c${at}`, at < 3 ? "staging" : "prod", {
-          talosVersion: chance.pick(["1.12.11", "1.13.9"]),
-          kubernetesVersion: chance.pick(["1.34.1", "1.35.0"]),
-        }),
-    );
-    this.server = this.startServer();
-  }
-
-  get spec(): StagedUpgradeSpec {
-    return peekResource(this.state, StagedUpgrade, NAME)?.spec ??
-      create(StagedUpgrade.schema);
-  }
-
-  siteOf(name: string | undefined): Site {
-    const site = this.sites.find((each) => each.name === name);
-    if (site === undefined) throw new TypeError(`There is no site ${name}`);
-    return site;
-  }
-
-  note(text: string): void {
-    this.trace.push(`${new Date(this.clock.nowMs()).toISOString()} ${text}`);
-  }
-
-  startServer(): Server {
-    const { state, clock } = this;
-    const stop = new AbortController();
-    const dieAt = (moment: Server["killAt"]): void => {
-      if (server.killAt === moment && this.chance.happens(0.5)) stop.abort();
-      if (stop.signal.aborted) throw new CodedError("unavailable", "The server was killed");
-    };
-    const write = async (verb: "create" | "update", draft: ResourceDraft, options = {}) => {
-      dieAt("before");
-      if (draft.metadata.type === Cluster.type) this.#onWrite(draft.metadata.id, draft.protoSpec);
-      const result = await state[verb](draft, options);
-      dieAt("after");
-      return result;
-    };
-    const upgrades = startStagedUpgrades({
-      state: new Proxy(state, {
-        get: (_, name: keyof StateCore) =>
-          name === "create" || name === "update"
-            ? write.bind(undefined, name)
-            : name === "writability"
-            ? state.writability
-            : (state[name] as () => unknown).bind(state),
-      }),
-      syncManifests: (sync) => {
-        const [site, appliedMs] = [this.siteOf(sync.cluster), sync.appliedMs || clock.nowMs()];
-        if (site.isOffline) return Promise.reject(new CodedError("unavailable", "No answer"));
-        const isDone = clock.nowMs() - appliedMs >= 30_000;
-        if (isDone) site.kubeProxy = site.running.kubernetesVersion;
-        return Promise.resolve({ ...sync, appliedMs, isDone });
-      },
-      authorizer: createAuthorizer(CATALOGUE),
-      clock,
-      // It never advances, so the controllers poll only once in each tick.
-      timers: new VirtualClock(),
-    });
-    const staleUntilMs = this.verifier ? clock.nowMs() + 2 * TICK_MS : 0;
-    const server: Server = { upgrades, stop, killAt: undefined, staleUntilMs };
-    return server;
-  }
-
-  #onWrite(name: string, bytes: Uint8Array): void {
-    const { talosVersion, kubernetesVersion } = fromBinary(Cluster.schema, bytes);
-    const site = this.siteOf(name);
-    for (const each of clustersIn(this.spec, ClusterState.FAILED)) {
-      this.verifier?.failed.add(each.name);
-    }
-    this.note(`${name} is set to ${talosVersion}/${kubernetesVersion}`);
-    this.verifier?.checkWrite(site, { talosVersion, kubernetesVersion }, this.clock.nowMs());
-    site.wanted = { talosVersion, kubernetesVersion };
-    site.changedMs = this.clock.nowMs();
-  }
+function specOf({ world }: RolloutSite): StagedUpgradeSpec {
+  return peekResource(world.state, StagedUpgrade, NAME)?.spec ?? create(StagedUpgrade.schema);
 }
 
-async function begin(world: World): Promise<Verifier> {
-  const { state, chance, sites, clock } = world;
-  for (const [id, compatibleKubernetesVersions] of Object.entries(OFFERS)) {
-    await putResource(state, OfferedTalosVersion, {
-      id,
-      spec: { version: id, compatibleKubernetesVersions },
-    });
-  }
-  await putResource(state, EtcdBackupStoreStatus, {
-    id: "store",
-    spec: { configurationName: "local" },
+function listFailed(site: RolloutSite): string[] {
+  return clustersIn(specOf(site), ClusterState.FAILED).map(({ name }) => name);
+}
+
+/** Creates the staged upgrade with a pause, so that its canary is known before it starts. */
+async function begin(site: RolloutSite, clusters: readonly FleetCluster[]): Promise<Verifier> {
+  const { world, world: { chance } } = site;
+  await site.user.put(StagedUpgradeConfig, NAME, {
+    spec: {
+      ...TARGET,
+      selector: "env",
+      waves: [...chance.pick([[], ["env=staging"], ["30%", "70%"], ["env=staging", "80%"]])],
+      soak: chance.pick(["2m", "10m"]),
+      concurrency: 1 + chance.below(3),
+      maxFailures: chance.pick([0, 0, 1, 2]),
+      runAs: { name: ANONYMOUS.identity },
+      paused: true,
+    },
   });
-  for (const site of sites) {
-    site.isManaged = site === sites.at(-1) && chance.happens(0.5);
-    if (chance.happens(0.15)) site.defect = chance.pick(["fails", "degrades"]);
-    await site.declare(state);
-    await site.publish(state, clock.nowMs());
+  await site.until("it is planned", () => specOf(site).clusters.length > 0);
+  const canary = clusters.find(({ name }) => name === specOf(site).clusters[0]?.name);
+  if (canary !== undefined) canary.defect = chance.pick(["none", "fails", "degrades"]);
+  return new Verifier(world, clusters, specOf(site));
+}
+
+class Run {
+  #message = "";
+
+  constructor(
+    readonly site: RolloutSite,
+    readonly clusters: readonly FleetCluster[],
+    readonly verifier: Verifier,
+  ) {
+    site.onStep.push(() => this.#observe());
   }
-  const settings = {
-    ...TARGET,
-    selector: "env",
-    waves: [...chance.pick([[], ["env=staging"], ["30%", "70%"], ["env=staging", "80%"]])],
-    soak: chance.pick(["2m", "10m"]),
-    concurrency: 1 + chance.below(3),
-    maxFailures: chance.pick([0, 0, 1, 2]),
-  };
-  const put = async (paused: boolean): Promise<void> => {
-    const runAs = { name: ANONYMOUS.identity };
-    await putResource(state, StagedUpgradeConfig, {
-      id: NAME,
-      spec: { ...settings, runAs, paused },
+
+  async step(isOver: boolean): Promise<void> {
+    const { site, site: { world: { chance } } } = this;
+    this.#observe();
+    for (const cluster of this.clusters) await this.#disturb(cluster, isOver);
+    await this.#operate(isOver);
+    if (!isOver && chance.happens(0.03)) {
+      site.downtimeMs = chance.pick([0, 0, 90_000, 90_000, 1_200_000]);
+      // The versions of a cluster are written as a request.
+      if (chance.happens(0.5)) site.server?.crashInRequest(chance.below(3));
+      else site.server?.crashAfter(chance.below(20));
+    }
+    await site.step(site.server === undefined ? MINUTE_MS : site.stepMs);
+  }
+
+  /** Sends a command, and waits until the server has acknowledged it. */
+  async control(verb: Verb, cluster = ""): Promise<void> {
+    const { site, site: { world } } = this;
+    world.command(Verb[verb].toLowerCase(), cluster);
+    const id = String(world.commands);
+    await site.user.put(StagedUpgradeCommand, NAME, {
+      spec: { id, verb, cluster, actor: "the user" },
     });
-    await world.server.upgrades.settle();
-  };
-  await put(true);
-  const { spec } = world;
-  world.siteOf(spec.clusters[0]?.name).defect = chance.pick(["none", "fails", "degrades"]);
-  world.verifier = new Verifier(sites, spec);
-  await put(false);
-  return world.verifier;
-}
-
-/** Restarts a killed server after some downtime, which loses the ephemeral resources. */
-async function restart(world: World): Promise<void> {
-  const { state, chance, clock } = world;
-  world.note("the server is killed");
-  await world.server.upgrades.stop();
-  await clock.advance(chance.pick([1_000, 90_000, 1_200_000]));
-  for (const type of [EtcdManualBackup, StagedManifestSync, TalosSessionStatus]) {
-    for (const { metadata } of [...state.snapshot(type)]) {
-      await state.destroy(metadata, { owner: metadata.owner });
-    }
+    await site.pass(REST_MS, () => specOf(site).observedCommand === id);
+    this.#observe();
   }
-  world.server = world.startServer();
-  await world.server.upgrades.settle();
-}
 
-async function disturb(world: World, isOver: boolean): Promise<void> {
-  const { chance, state } = world;
-  for (const site of world.sites) {
-    const { hold, wanted } = site;
-    if (chance.happens(site.isOffline ? 0.08 : 0.002)) site.isOffline = !site.isOffline && !isOver;
-    if (hold !== "none" && chance.happens(0.08)) site.hold = "none";
-    else if (!isOver && chance.happens(0.005)) site.hold = chance.pick(["lock", "pause"]);
+  #observe(): void {
+    const { site, verifier } = this;
+    for (const name of listFailed(site)) verifier.failed.add(name);
+    for (const cluster of this.clusters) {
+      const versions = cluster.observe();
+      if (versions === undefined) continue;
+      verifier.checkWrite(cluster, versions);
+      cluster.wanted = versions;
+    }
+    const { message } = specOf(site);
+    if (message !== this.#message) site.world.note(this.#message = message);
+  }
+
+  async #disturb(cluster: FleetCluster, isOver: boolean): Promise<void> {
+    const { world, user, world: { chance, nowMs } } = this.site;
+    const { name, machine } = cluster;
+    const isOffline = cluster.offlineMs <= nowMs;
+    if (isOffline ? chance.happens(0.05) : !isOver && chance.happens(0.002)) {
+      world.fault(isOffline ? "ended" : "offline", name);
+      cluster.offlineMs = isOffline ? Infinity : nowMs;
+      machine.tunnelCutUntilMs = isOffline ? 0 : Infinity;
+    }
+    if (cluster.hold !== "none" ? chance.happens(0.05) : !isOver && chance.happens(0.004)) {
+      const hold = cluster.hold = cluster.hold === "none" ? chance.pick(["lock", "pause"]) : "none";
+      cluster.heldMs = hold === "none" ? Infinity : nowMs;
+      world.command(`hold: ${hold}`, name);
+      await user.edit(Cluster, name, {}, {
+        [ANNOTATION_CLUSTER_LOCKED]: hold === "lock" ? "" : undefined,
+      });
+      await user.edit(ClusterMaintenance, name, { pause: hold === "pause" ? {} : undefined });
+    }
     // The cluster's owner rolls a failing upgrade back.
-    if (site.defect === "fails" && site.isUpgrading && chance.happens(0.1)) {
-      site.wanted = site.running;
+    if (cluster.defect === "fails" && cluster.brokenMs <= nowMs && chance.happens(0.06)) {
+      world.command("roll back", name);
+      await user.edit(Cluster, name, cluster.wanted = cluster.running);
     }
-    if (site.hold !== hold || site.wanted !== wanted) await site.declare(state);
   }
-}
 
-/** The user sometimes pauses. After a failure, the user fixes or skips each failed cluster. */
-async function operate(world: World, verifier: Verifier, isOver: boolean): Promise<void> {
-  const { chance, spec, server } = world;
-  const control = async (verb: Verb, cluster = ""): Promise<void> => {
-    const command = { id: crypto.randomUUID(), verb, cluster, actor: "the user" };
-    await putResource(world.state, StagedUpgradeCommand, { id: NAME, spec: command });
-    await server.upgrades.settle();
-  };
-  if (spec.phase === Phase.RUNNING && !isOver && chance.happens(0.01)) {
-    verifier.isPaused = true;
-    await control(Verb.PAUSE);
-  }
-  if (spec.phase === Phase.RUNNING || !chance.happens(0.1)) return;
-  for (const { name } of spec.phase === Phase.FAILED ? clustersIn(spec, ClusterState.FAILED) : []) {
-    const site = world.siteOf(name);
-    const isRolledBack = site.defect === "fails" && !site.isUpgrading;
-    if (isRolledBack || chance.happens(0.2)) {
-      // A skipped canary is replaced.
-      await control(Verb.SKIP, name);
-      verifier.plan = world.spec;
-      verifier.skipped.add(name);
-    } else {
-      site.defect = "none";
-      if (world.clock.nowMs() > server.staleUntilMs) {
-        await site.publish(world.state, world.clock.nowMs());
+  /** The user sometimes pauses. After a failure, the user fixes or skips each failed cluster. */
+  async #operate(isOver: boolean): Promise<void> {
+    const { site, verifier, site: { world, world: { chance } } } = this;
+    if (specOf(site).phase === Phase.RUNNING && !isOver && chance.happens(0.01)) {
+      await this.control(Verb.PAUSE);
+      verifier.isPaused = true;
+    }
+    const { phase } = specOf(site);
+    if (phase === Phase.RUNNING || !chance.happens(0.1)) return;
+    const failed = phase === Phase.FAILED ? listFailed(site) : [];
+    for (const cluster of this.clusters.filter(({ name }) => failed.includes(name))) {
+      const isRolledBack = cluster.defect === "fails" && !cluster.isUpgrading;
+      if (isRolledBack || chance.happens(0.2)) {
+        // A skipped canary is replaced.
+        await this.control(Verb.SKIP, cluster.name);
+        verifier.plan = specOf(site);
+        verifier.skipped.add(cluster.name);
+      } else {
+        world.command("fix", cluster.name);
+        cluster.defect = "none";
       }
     }
+    verifier.isPaused = false;
+    await this.control(Verb.RESUME);
   }
-  verifier.isPaused = false;
-  await control(Verb.RESUME);
-}
-
-async function tick(world: World, verifier: Verifier, isOver: boolean): Promise<void> {
-  const { chance, clock, state, sites, server } = world;
-  await clock.advance(TICK_MS);
-  await disturb(world, isOver);
-  for (const site of clock.nowMs() > server.staleUntilMs ? sites : []) {
-    site.work(state, chance, TARGET, clock.nowMs());
-    await site.publish(state, clock.nowMs());
-  }
-  const before = world.spec.message;
-  await operate(world, verifier, isOver);
-  server.killAt = !isOver && chance.happens(0.12) ? chance.pick(["before", "after"]) : undefined;
-  await server.upgrades.settle();
-  server.killAt = undefined;
-  if (!isOver && chance.happens(0.01)) server.stop.abort();
-  if (server.stop.signal.aborted) await restart(world);
-  for (const { name } of clustersIn(world.spec, ClusterState.FAILED)) verifier.failed.add(name);
-  if (world.spec.message !== before) world.note(world.spec.message);
-}
-
-/** Runs one seed, with faults during the first `steps` ticks. */
-export async function simulateStagedUpgrade(seed: number, steps = 400): Promise<SimulationResult> {
-  const world = new World(new Chance(seed));
-  const verifier = await begin(world);
-  const { problems } = verifier;
-  for (let at = 0; world.spec.phase !== Phase.COMPLETED && problems.length === 0; at++) {
-    await tick(world, verifier, at >= steps);
-    if (at > steps + FINAL_TICKS) problems.push(`it does not end: ${world.spec.message}`);
-  }
-  if (problems.length === 0) {
-    verifier.checkEnd(TARGET, clustersIn(world.spec, ClusterState.FAILED).map(({ name }) => name));
-  }
-  await world.server.upgrades.stop();
-  await world.state.close();
-  return { seed, problems, trace: world.trace };
 }
