@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** A Kubernetes cluster in virtual time: workload controllers, a scheduler and kubelets. @module */
+/** A Kubernetes cluster in virtual time: workload controllers and kubelets. @module */
 
 import type { Tree } from "../../../adapters/kubernetes/objects.ts";
 import { ROLLOUT_TAINT } from "../../../adapters/kubernetes/placement_objects.ts";
+import { listBestNodes } from "../../../adapters/kubernetes/testing_scheduler.ts";
 
 /** A workload in the namespace `shop`. Each pod requests one CPU. */
 export interface App {
@@ -216,21 +217,20 @@ export class TestCluster {
   }
 
   #schedule(pod: TestPod): void {
-    const fitting = this.nodes.filter((node) => this.#fits(pod, node));
-    const preferred = fitting.filter(({ isTainted }) => !isTainted);
-    const choices = preferred.length > 0 ? preferred : fitting;
-    pod.node = choices[Math.floor(this.random() * choices.length)];
+    const { app, ordinal } = pod;
+    const candidates = this.nodes.map((node) => {
+      const pods = this.pods.filter((each) => each.node === node);
+      const mountsVolume = app.kind !== "localVolume" || app.nodes[ordinal] === node.name;
+      return {
+        ...placementOf(node),
+        node,
+        isOpen: !node.isCordoned && !node.isDown && pods.length < this.cpus && mountsVolume,
+        hasTwin: pods.some((each) => each.app === app),
+      };
+    });
+    const best = listBestNodes(constraintsOf(app), candidates);
+    pod.node = best[Math.floor(this.random() * best.length)]?.node;
     pod.startedMs = this.nowMs;
-  }
-
-  #fits({ app, ordinal }: TestPod, node: TestNode): boolean {
-    if (node.isCordoned || node.isDown) return false;
-    if (this.pods.filter((pod) => pod.node === node).length >= this.cpus) return false;
-    if (app.harm === "label" && node.changedMs !== undefined) return false;
-    const twins = this.#podsOf(app).flatMap((pod) => pod.node ?? []);
-    if (app.kind === "sharedNode") return twins.every((each) => each === node);
-    if (app.kind === "onePerNode") return !twins.includes(node);
-    return app.kind !== "localVolume" || app.nodes[ordinal] === node.name;
   }
 
   #works(pod: TestPod, delayMs: number): boolean {
@@ -274,13 +274,34 @@ function lacksConfigMap({ app, createdMs, isNewRelease = false }: TestPod): bool
   return isNewRelease || app.fault === "missingConfigMap" && createdMs > START_MS;
 }
 
-function nodeObject(
-  { name, isCordoned, isTainted, isDown, changedMs }: TestNode,
-  cpus: number,
-): Tree {
+function placementOf({ name, isTainted, changedMs }: TestNode) {
   return {
-    metadata: { name, labels: { [HOST]: name, ...changedMs === undefined && { disk: "ssd" } } },
-    spec: { unschedulable: isCordoned, taints: isTainted ? [ROLLOUT_TAINT] : [] },
+    labels: { [HOST]: name, ...changedMs === undefined && { disk: "ssd" } },
+    taints: isTainted ? [ROLLOUT_TAINT] : [],
+  };
+}
+
+function constraintsOf({ name, kind, harm }: App): Tree {
+  const term = {
+    requiredDuringSchedulingIgnoredDuringExecution: [{
+      topologyKey: HOST,
+      labelSelector: { matchLabels: { app: name } },
+    }],
+  };
+  return {
+    nodeSelector: harm === "label" ? { disk: "ssd" } : {},
+    affinity: {
+      ...kind === "sharedNode" && { podAffinity: term },
+      ...kind === "onePerNode" && { podAntiAffinity: term },
+    },
+  };
+}
+
+function nodeObject(node: TestNode, cpus: number): Tree {
+  const [{ name, isCordoned, isDown }, { labels, taints }] = [node, placementOf(node)];
+  return {
+    metadata: { name, labels },
+    spec: { unschedulable: isCordoned, taints },
     status: {
       conditions: [{ type: "Ready", status: isDown ? "Unknown" : "True" }],
       allocatable: { cpu: String(cpus), pods: "110" },
@@ -331,12 +352,6 @@ function restartsOf(pod: TestPod, nowMs: number): Tree | undefined {
 
 function podObject(pod: TestPod, nowMs: number): Tree {
   const { app, uid, node } = pod;
-  const term = {
-    requiredDuringSchedulingIgnoredDuringExecution: [{
-      topologyKey: HOST,
-      labelSelector: { matchLabels: { app: app.name } },
-    }],
-  };
   const reason = isGated(pod, nowMs) ? "SchedulingGated" : "Unschedulable";
   const waiting = waitingStateOf(pod, nowMs);
   const running = { startedAt: new Date(pod.startedMs + (app.creationMs ?? 0)).toISOString() };
@@ -353,7 +368,7 @@ function podObject(pod: TestPod, nowMs: number): Tree {
     spec: {
       nodeName: node?.name,
       schedulingGates: isGated(pod, nowMs) ? [{ name: "example.org/quota" }] : [],
-      nodeSelector: app.harm === "label" ? { disk: "ssd" } : {},
+      ...constraintsOf(app),
       containers: [{ readinessProbe: {}, resources: { requests: { cpu: "1" } } }],
       volumes: [
         ...hasVolume(app)
@@ -361,10 +376,6 @@ function podObject(pod: TestPod, nowMs: number): Tree {
           : [],
         ...app.kind === "emptyDir" ? [{ emptyDir: {} }] : [],
       ],
-      affinity: {
-        ...app.kind === "sharedNode" && { podAffinity: term },
-        ...app.kind === "onePerNode" && { podAntiAffinity: term },
-      },
     },
     status: {
       conditions: [

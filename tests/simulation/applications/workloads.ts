@@ -4,13 +4,21 @@
 
 import type { Eviction } from "../../../adapters/kubernetes/api.ts";
 import { asText, asTree, type Tree, valueAt } from "../../../adapters/kubernetes/objects.ts";
+import {
+  admits,
+  type Candidate,
+  listBestNodes,
+} from "../../../adapters/kubernetes/testing_scheduler.ts";
+import type { Node } from "../world/nodes.ts";
 import type { Machine } from "../world/machine.ts";
 import type { World } from "../world/world.ts";
 import { type Owner, Pod } from "./pod.ts";
-import { admits, type Candidate, chooseNode } from "./scheduler.ts";
 
 const REVISION = "5d7bc";
 const CONTROL_PLANE_TAINT = { key: "node-role.kubernetes.io/control-plane", effect: "NoSchedule" };
+
+/** A Node with its labels and taints. */
+type LabeledNode = Pick<Candidate, "labels" | "taints"> & { readonly node: Node };
 
 /** The pods of the manifests, and the faults that a test gives them. */
 export class Workloads {
@@ -36,7 +44,7 @@ export class Workloads {
     );
   }
 
-  get nodes(): Candidate[] {
+  get nodes(): LabeledNode[] {
     return [...this.#world.nodes.values()].map((node) => ({
       node,
       labels: { "kubernetes.io/hostname": node.machine.nodeName, ...this.labelsOf(node.machine) },
@@ -132,12 +140,24 @@ export class Workloads {
       else this.#fillReplicas(owner, replicasOf(object));
     }
     for (const pod of this.pods.filter(({ machine }) => machine === undefined)) {
-      pod.machine = chooseNode(pod, nodes, this.pods)?.machine;
+      pod.machine = this.#chooseMachine(pod, nodes);
       if (pod.machine !== undefined) this.#note(pod, "is scheduled");
     }
   }
 
-  #fillNodes(owner: Owner, nodes: readonly Candidate[]): void {
+  /** Of the best nodes, the one with the fewest pods. */
+  #chooseMachine({ app, spec }: Pod, nodes: readonly LabeledNode[]): Machine | undefined {
+    const candidates = nodes.map((each) => {
+      const { machine, isCordoned, components } = each.node;
+      const pods = this.pods.filter((pod) => pod.machine === machine);
+      const hasTwin = pods.some((pod) => pod.app === app);
+      return { ...each, machine, pods, hasTwin, isOpen: !isCordoned && components.isNodeReady };
+    });
+    return listBestNodes(spec, candidates).sort((a, b) => a.pods.length - b.pods.length)[0]
+      ?.machine;
+  }
+
+  #fillNodes(owner: Owner, nodes: readonly LabeledNode[]): void {
     for (
       const { node: { machine } } of nodes.filter((each) =>
         admits(each, asTree(owner.template.spec))
