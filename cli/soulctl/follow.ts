@@ -161,7 +161,7 @@ export async function followRun(
   if (format !== "table") printReply({ ...run, changes, details }, format);
   else {
     printDetails(run, details, changes);
-    const tally = [...counts].map(([status, count]) => `, ${count} ${status}`).join("");
+    const tally = [...counts.keys()].sort().map((each) => `, ${counts.get(each)} ${each}`).join("");
     printLines(
       `${run.dry_run ? "Dry run" : "Run"} ${apply_id}: ${run.status}${tally}\n${run.error ?? ""}`,
     );
