@@ -173,6 +173,8 @@ export function findRequest(machine: Member, facts: OperationFacts): OperationFa
 /** Whether the removal for which the request names data disks exists, or may still be written. */
 export function isDataWipeDue({ request, setNode, config, nowMs }: OperationFacts): boolean {
   if (request === undefined || config === undefined) return false;
-  return setNode?.metadata.phase !== "running" ||
-    nowMs - writtenMs(request.metadata) < WIPE_REQUEST_MS;
+  if (setNode?.metadata.phase !== "running") return true;
+  const requestedMs = writtenMs(request.metadata);
+  // The request is written first, so a later write that leaves the node running is the cancellation.
+  return nowMs - requestedMs < WIPE_REQUEST_MS && writtenMs(setNode.metadata) <= requestedMs;
 }

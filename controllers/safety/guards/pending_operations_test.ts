@@ -123,6 +123,9 @@ Deno.test("a request to wipe disks lasts only if its removal follows, which ends
   strictEqual(lasts({ nowMs: WIPE_REQUEST_MS }), true);
   strictEqual(lasts({ setNode: USUAL.setNode }), true);
   strictEqual(lasts({ setNode: USUAL.setNode, nowMs: WIPE_REQUEST_MS }), false);
+  const node = fakeResource(MachineSetNode, "w", {}, { version: 3 });
+  const canceled = { ...node, metadata: { ...node.metadata, updated: timestampFromMs(1) } };
+  strictEqual(lasts({ setNode: canceled }), false);
   strictEqual(lasts({ config: undefined }), false);
   strictEqual(lasts(request(REBOOT)), false);
 });
