@@ -2,12 +2,15 @@
 
 /**
  * Holds the installation of a cluster's new machines during the global pause. A control plane that
- * its cluster needs to get etcd back is exempt, so that a restore stays possible.
+ * its cluster needs to get etcd back is exempt, so that a restore stays possible: one that was added
+ * after the others had gone silent, or that has waited for them for a while.
  *
  * @module
  */
 
 import type { Reason } from "../../../lib/base/reason.ts";
+import { LOST_MS } from "../../safety/timers.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
   group,
   type Labelled,
@@ -18,7 +21,10 @@ import {
   readInputs,
   unread,
 } from "../../../lib/cosi/inputs.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import {
@@ -35,7 +41,7 @@ const INPUTS = {
   holds: HOLDS,
   set: parent(MachineSet, LABEL_MACHINE_SET),
   bootstrap: parent(ClusterBootstrapStatus, LABEL_CLUSTER),
-  members: lookup(ClusterMachineStatus),
+  members: lookup(ClusterMachine, ClusterMachineStatus),
 };
 
 /** Lets a controller call {@linkcode findInstallPause}. It causes no reconcile. */
@@ -58,8 +64,12 @@ export async function findInstallPause(
   const controlPlanes = await reader.list(ClusterMachineStatus, {
     labels: { [LABEL_CLUSTER]: labels[LABEL_CLUSTER] ?? "", [LABEL_CONTROL_PLANE_ROLE]: "" },
   });
+  const addedMs = instantMs((await reader.find(ClusterMachine, id))?.metadata.created) || nowMs;
+  const isLost = ({ metadata, spec }: Resource<typeof ClusterMachineStatus>): boolean =>
+    !(LABEL_CONNECTED in metadata.labels) &&
+    (instantMs(spec.silentSince) || nowMs) <= Math.max(addedMs, nowMs - LOST_MS);
   const canRestoreWithout = controlPlanes.some((other) =>
-    other.metadata.id !== id && LABEL_CONNECTED in other.metadata.labels && isEtcdMember(other)
+    other.metadata.id !== id && isEtcdMember(other) && !isLost(other)
   );
   return canRestoreWithout ? pause : undefined;
 }

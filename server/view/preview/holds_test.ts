@@ -3,9 +3,11 @@
 // Tests which new machines the global pause holds, and which changes an urgent one takes along.
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
 import { findInstallPause } from "../../../controllers/lifecycle/install/install_pause.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
-import { listResources } from "../../../lib/cosi/typed.ts";
+import { listResources, newMetadata } from "../../../lib/cosi/typed.ts";
 import {
   MachineRollout_Phase as Phase,
   RolloutChange_Kind as Kind,
@@ -41,10 +43,10 @@ const createState = () => createOverlay({ peek: () => undefined, snapshot: () =>
 
 Deno.test("the global pause holds every new machine that no etcd restore needs", async () => {
   const state = createState();
-  const listHeld = (): Promise<boolean[]> =>
+  const listHeld = (nowMs = 0): Promise<boolean[]> =>
     Array.fromAsync([WORKER, CONTROL_PLANE], async (labels) => {
       const member = { metadata: { id: "new", labels } };
-      return await findInstallPause(member, readerOf(state), 0) !== undefined;
+      return await findInstallPause(member, readerOf(state), nowMs) !== undefined;
     });
   derive(state, ClusterMaintenance, "c", { spec: { pause: {} } });
   deepStrictEqual(await listHeld(), [false, false]);
@@ -56,6 +58,19 @@ Deno.test("the global pause holds every new machine that no etcd restore needs",
   const member = { spec: {}, annotations: { [ANNOTATION_ETCD_HEALTH]: "etcd is not healthy" } };
   derive(state, ClusterMachineStatus, "off", { ...member, labels: CONTROL_PLANE });
   deepStrictEqual(await listHeld(), [true, false]);
+  const added = { ...newMetadata(ClusterMachine, "new"), created: timestampFromMs(1_000) };
+  state.put(new RawResource(added, new Uint8Array()));
+  const silentSince = (ms: number) =>
+    derive(state, ClusterMachineStatus, "off", {
+      ...member,
+      spec: { silentSince: timestampFromMs(ms) },
+      labels: CONTROL_PLANE,
+    });
+  silentSince(500);
+  deepStrictEqual(await listHeld(60_000), [true, false]);
+  silentSince(2_000);
+  deepStrictEqual(await listHeld(60_000), [true, true], "a short silence after the addition");
+  deepStrictEqual(await listHeld(16 * 60_000), [true, false]);
   const labels = { ...CONTROL_PLANE, [LABEL_CONNECTED]: "" };
   derive(state, ClusterMachineStatus, "on", { ...member, labels });
   deepStrictEqual(await listHeld(), [true, true]);
