@@ -2,6 +2,8 @@
 
 /** The remedies for a change that has failed, or that waits for a person. @module */
 
+import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";
+import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import {
@@ -161,13 +163,25 @@ export function undoByKeys(situation: Situation, keys: readonly string[]): Remed
   );
 }
 
+/** Whether a change returns to the last version that the whole cluster ran, from which no undo leads on. */
+function isRollback(
+  { reader, cluster }: Situation,
+  { kind, revision }: NonNullable<RolloutSpec["change"]>,
+): boolean {
+  const type = kind === Kind.TALOS ? TalosUpgradeStatus : KubernetesUpgradeStatus;
+  return UNDOABLE[kind]?.word !== undefined &&
+    peekResource(reader, type, cluster)?.spec.lastUpgradeVersion === revision;
+}
+
 /** Undoes the unfinished rollouts of some kinds. */
 export function undoUnfinished(...kinds: readonly Kind[]): (situation: Situation) => Remedy[] {
   return (situation) => {
     const unfinished = listRollouts(situation).filter(({ ended }) => ended === undefined);
     return undo(
       situation,
-      unfinished.filter(({ change }) => change && kinds.includes(change.kind)),
+      unfinished.filter(({ change }) =>
+        change && kinds.includes(change.kind) && !isRollback(situation, change)
+      ),
     );
   };
 }
