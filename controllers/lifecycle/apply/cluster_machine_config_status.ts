@@ -340,7 +340,8 @@ async function checkHealth(
       outgrowsWave({ ...inputs, nodeChange: await findNodeChange(machine, inputs, reader) });
   if (isApplying && !returnsSlot) return { check };
   const verdict = verdictOf(inputs.verdicts, LAST_CALL.ofConfig(current));
-  const probes = isStillUnchanged(inputs) ? {} : inputs.admission;
+  const mustYield = refusal !== undefined && !inputs.admission.hasFailed;
+  const probes = isStillUnchanged(inputs, mustYield) ? {} : inputs.admission;
   return { check, refusal, riskHold, verdict: withProbes(verdict, probes) };
 }
 

@@ -40,13 +40,16 @@ export function withDeferral(
  * Whether a machine reports that it has not received the announced configuration, and has no earlier
  * change to verify. Its probes run only after the call, so they must not keep its slot: the rollback
  * or the undo of another machine may need that slot.
+ *
+ * @param mustYield The call has to wait. An earlier change is then left to the probes that follow it.
  */
 export function isStillUnchanged(
   { current, activeSha256 }: Pick<ApplyFacts, "current"> & Pick<DriftFacts, "activeSha256">,
+  mustYield = false,
 ): boolean {
   if (current === undefined || !activeSha256) return false;
   const { applyingSha256, lastChange, isRebootUnsent, trial } = current.spec;
   const isOnlyAnnounced = applyingSha256 !== "" && isRebootUnsent && trial === undefined;
-  return isOnlyAnnounced && lastChange === undefined &&
+  return isOnlyAnnounced && (lastChange === undefined || mustYield) &&
     (activeSha256 !== applyingSha256 || activeSha256 === appliedTextSha256(current.spec));
 }

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// @tier ci
+
+import { doesNotMatch, match } from "node:assert/strict";
+import { createCluster } from "../safety/cluster.ts";
+import { waitUntil } from "../safety/commands.ts";
+import { failLater } from "../safety/rollbacks.ts";
+import { Site } from "../safety/site.ts";
+import { startFixture } from "../world/fixture.ts";
+import { MINUTE_MS } from "../world/site.ts";
+import { NEXT } from "./operations.ts";
+
+Deno.test("a rolled-back worker that waits for the budget leaves its slot to the broken ones", async () => {
+  const profile = { controlPlanes: 1, workers: 3, budget: 1 };
+  await using site = new Site(8, { ...profile, hasWindows: false, hasAddressList: false });
+  const { user } = site;
+  await createCluster(site);
+  await waitUntil(site, MINUTE_MS);
+  await failLater(site);
+  await user.patches.change("udev");
+  await user.patches.revert();
+  const areHealthy = () => user.staying(false).every(({ components }) => components?.isHealthy);
+  site.base.expect("all workers recover", await waitUntil(site, 15 * MINUTE_MS, areHealthy));
+});
+
+Deno.test("explain offers no undo for a rollback of Kubernetes that fails", async () => {
+  await using fixture = await startFixture({ controlPlanes: 1, workers: 1, spares: 0 });
+  const { site } = fixture;
+  const explainFailure = async (): Promise<string> => {
+    await fixture.wait(1);
+    await site.until("it fails", () => site.waitCodes.includes("KubernetesUpgradeFailed"));
+    return (await fixture.run(["explain", "one"])).output;
+  };
+  await fixture.ctl(`cluster upgrade one --kubernetes ${NEXT.kubernetes} --no-wait`);
+  fixture.crashKubelet(await fixture.nextCall("configure", "cp"));
+  match(await explainFailure(), /rollout undo one\/kubernetes/);
+  await fixture.ctl("rollout undo one/kubernetes --no-wait");
+  doesNotMatch(await explainFailure(), /rollout undo one\/kubernetes/);
+});
