@@ -2,9 +2,10 @@
 
 /** The operations that take a whole cluster down. They follow when all others have ended. @module */
 
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import type { Machine } from "../world/machine.ts";
 import { put, remove } from "../../../server/changes/testing.ts";
-import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
+import { EtcdRecovery, EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { nameOfBackup } from "../../../adapters/backups/archive.ts";
 import { MINUTE_MS } from "../world/site.ts";
@@ -14,6 +15,8 @@ import type { Site } from "./site.ts";
 import { CLUSTER } from "../world/world.ts";
 
 const LIMIT_MS = 20 * 60_000;
+
+const RESTORE_ATTEMPTS = 5;
 
 /** A deletion waits this long for a machine that is switched off. */
 const SWITCH_ON_MS = 120_000;
@@ -51,14 +54,23 @@ export async function restoreEtcd(site: Site): Promise<void> {
   const { members: old } = world.etcd;
   world.command("restore etcd");
   user.isRestoringEtcd = true;
-  const spec = { request: "restore", snapshot: nameOfBackup(world.nowMs), noCopy: true, without };
-  await client.apply(() => [put(EtcdRecovery, CLUSTER, { spec })]);
+  const snapshot = nameOfBackup(world.nowMs);
   const isRestored = (): boolean =>
     world.etcd.voters.filter((each) => !old.includes(each)).length ===
       planes.length - without.length;
-  if (!await waitUntil(site, LIMIT_MS, isRestored)) {
-    world.violate("progress", "etcd is not restored");
+  // An upgrade may have rebooted a control plane since, so the user repeats a refused request.
+  for (let attempt = 1; attempt <= RESTORE_ATTEMPTS; attempt++) {
+    const spec = { request: `restore-${attempt}`, snapshot, noCopy: true, without };
+    await client.apply(() => [put(EtcdRecovery, CLUSTER, { spec })]);
+    const isRefused = (): boolean => {
+      const { answer } = peekResource(world.state, EtcdRecoveryStatus, CLUSTER)?.spec ?? {};
+      return answer?.request === spec.request && answer.problems.length > 0;
+    };
+    await waitUntil(site, LIMIT_MS, () => isRestored() || isRefused());
+    if (!isRefused()) break;
+    await waitUntil(site, MINUTE_MS);
   }
+  if (!isRestored()) world.violate("progress", "etcd is not restored");
 }
 
 /** Deletes the cluster, which names all its machines. */

@@ -39,7 +39,9 @@ export function listUnfinished({ world, user, ledger, hooks, backups }: Site): s
     machines.some((each) => each.id === id && user.wantsDrained(each));
   const { issuingCa, talosTrust } = user.staying(true)[0]?.config ?? {};
   const unfinished = machines.flatMap((machine) => {
-    const { id, components, isControlPlane, isMember } = machine;
+    const { id, components, isControlPlane } = machine;
+    // The disk of a control plane that a restore has left out still has the earlier etcd.
+    const isMember = machine.isMember && machine.etcd === etcd;
     const [entry, node] = [user.nodeOf(machine), nodes.get(id)];
     const hasVersion = machine.version === version && machine.installed === version;
     const images = Object.values(machine.config?.images ?? {});

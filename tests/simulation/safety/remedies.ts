@@ -242,8 +242,12 @@ const COMMANDS: Readonly<Record<string, Step>> = {
   "rollout undo": undo,
   "rollout resume": resume,
   "rollout skip": decline,
-  "rollout approve": (site, reading) =>
-    APPROVED.includes(reading.problem.code) && run(site, reading),
+  "rollout approve"(site, reading) {
+    const { code } = reading.problem;
+    // A restore withdraws every approval, also that of a rollback which the user has asked for.
+    const isRepeated = code === "UnrequestedDowngrade" && site.backups.hasRestored;
+    return (APPROVED.includes(code) || isRepeated) && run(site, reading);
+  },
   "cluster unlock": ({ user }) => user.holds.lift("lock"),
   "cluster window": ({ user }, { args }) => user.openWindow(args),
   "cluster defragment"(site, reading) {

@@ -2,6 +2,7 @@
 
 /** The user's commands, except those of `membership.ts`, and what the user has asked for. @module */
 
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -22,6 +23,9 @@ import { type Hold, Holds, type ROLLOUTS } from "./holds.ts";
 import { GOOD_KUBERNETES, GOOD_VERSIONS, WantedVersion } from "./versions.ts";
 import { Patches } from "./patches.ts";
 import type { Profile } from "../world/profile.ts";
+
+/** A machine that is silent for this long counts as lost. */
+const LOST_MS = 14 * 60_000;
 
 /** The option with which a command overrides guards. */
 export type Urgency = "none" | "now" | "force";
@@ -55,6 +59,8 @@ export class User {
   readonly #overrides = new Map<Machine, { pause: boolean; lock: boolean; seenMs: number }>();
   /** The machines that had a request at the last step. */
   readonly #requested = new Set<Machine>();
+  /** When the server could last reach a member of etcd. */
+  #reachedEtcdMs = 0;
   readonly outOfService: OutOfService;
   readonly #world: World;
   readonly #client: Client;
@@ -121,6 +127,7 @@ export class User {
   /** Notes the machines that are locked or being removed, because the user may take that back. */
   observe(): void {
     const { machines, nowMs } = this.#world;
+    if (machines.some((each) => each.isMember && each.isReachable)) this.#reachedEtcdMs = nowMs;
     this.#world.hasHadFault ||= this.talos.isBad || this.kubernetes.isBad;
     for (const machine of machines) {
       // The end of a request gives the next operation its turn, also if no call was needed.
@@ -147,16 +154,25 @@ export class User {
     const isRequestable = action === "cordon" || action === "evict" || action === "reboot" ||
       action === "shut down";
     const { lock = false, pause = false } = isRequestable && this.#overridesOf(machine) || {};
-    if ((has("lock") || has(machine)) && !lock) return "lock";
+    // A template can create a locked machine, which still gets its first configuration.
+    const isLocked = has("lock") || has(machine) && machine.config !== undefined;
+    if (isLocked && !lock) return "lock";
     const { version, machines = [] } = has("talos") && this.#pausedUpgrade || {};
     if (action === "install" && version === this.version && machines.includes(machine)) {
       return "pause";
     }
     // Only the global pause keeps a new machine from joining.
     const isPaused = machine.config === undefined
-      ? has("global pause")
+      ? has("global pause") && !this.#mayNeedForRestore(machine)
       : this.holds.isPaused(beforeMs, machine);
     return isPaused && !pause ? "pause" : undefined;
+  }
+
+  /** A control plane may join if it was added after all members of etcd went out of reach, or long after that. */
+  #mayNeedForRestore(machine: Machine): boolean {
+    const addedMs = instantMs(this.nodeOf(machine)?.created);
+    const lostMs = Math.max(addedMs + UNSEEN_MS, this.#world.nowMs - LOST_MS);
+    return this.membersOf(true).includes(machine) && this.#reachedEtcdMs <= lostMs;
   }
 
   /** A call that was sent before a request ended may arrive after that. */

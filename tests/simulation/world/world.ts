@@ -2,6 +2,8 @@
 
 /** The machines, etcd, Nodes and volumes of one run. They outlive the server. @module */
 
+import { hardwareUuidOf } from "../../../resources/link/identity.ts";
+import { Link } from "../../../resources/link/link.ts";
 import type { StoredBackup } from "../../../adapters/backups/archive.ts";
 import { commitOf } from "../../../adapters/git/testing_checkout.ts";
 import { createState, type StateCore } from "../../../lib/cosi/state/core.ts";
@@ -212,8 +214,11 @@ export class World {
   }
 
   /** Whether the server has had the time to see that two computers claim to be this machine. */
-  isInDoubt({ claimedSinceMs = Infinity }: Machine): boolean {
-    return this.nowMs - claimedSinceMs > UNSEEN_MS;
+  isInDoubt({ id, uuid, isRefused, claimedSinceMs = Infinity }: Machine): boolean {
+    const link = peekResource(this.state, Link, id)?.metadata;
+    // The user's confirmation counts before the machine's next join request.
+    const isReadmitted = isRefused && link !== undefined && hardwareUuidOf(link) === uuid;
+    return this.nowMs - claimedSinceMs > UNSEEN_MS && !isReadmitted;
   }
 
   /** One of the items at random. */
