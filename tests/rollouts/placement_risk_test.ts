@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier quick
 
-import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { CodedError } from "../../lib/base/errors.ts";
 import { fakeResource } from "../../lib/cosi/testing.ts";
 import type { Tree } from "../../adapters/kubernetes/objects.ts";
 import {
@@ -151,4 +152,12 @@ Deno.test("a workload without pods is judged by its template", async () => {
     "CronJob shop/backup fits on no node",
     "Deployment shop/idle fits on no node",
   ]);
+});
+
+Deno.test("CronJobs that cannot be listed are unknown, and not absent", async () => {
+  const list = (path: string) =>
+    path.endsWith("/cronjobs")
+      ? Promise.reject(new CodedError("unavailable", "no answer"))
+      : Promise.resolve([]);
+  await rejects(readPlacementWithStrategies(list), /no answer/);
 });

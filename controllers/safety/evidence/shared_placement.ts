@@ -16,6 +16,7 @@ import {
   type ListCalls,
   listerOf,
   type ListObjects,
+  noneIfNotFound,
   readCollection,
 } from "../../../adapters/kubernetes/collections.ts";
 import type { Placement } from "../../../adapters/kubernetes/placement_objects.ts";
@@ -63,18 +64,12 @@ export async function readSharedPlacement(
   return "listing the pods takes too long";
 }
 
-/**
- * Also reads how Deployments update, and the templates of workloads without pods. If that fails, all
- * count as rolling updates, and only pods are judged.
- */
+/** Also reads how Deployments update, and the templates of workloads without pods. */
 export async function readPlacementWithStrategies(list: ListObjects): Promise<Placement> {
   const { nodes, pods } = await readPlacementObjects(list);
   const running = new Set(pods.map(({ workload }) => workload));
   const tryRead = (collection: Collection<ListedController>) =>
-    readCollection(list, collection).catch((error) => {
-      if (codeOf(error) === undefined) throw error;
-      return [];
-    });
+    readCollection(list, collection).catch(noneIfNotFound);
   const deployments = await tryRead(DEPLOYMENTS);
   const templates = [...deployments, ...await tryRead(STATEFUL_SETS), ...await tryRead(CRON_JOBS)]
     .filter(({ workload }) => !running.has(workload)).flatMap(({ template }) => template ?? []);

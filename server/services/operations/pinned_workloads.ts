@@ -5,7 +5,6 @@
 import { findMachineNode } from "../../../controllers/rollout/disruption/machine_node.ts";
 import { type ClusterPods, readClusterPods } from "../../../controllers/rollout/drain/replicas.ts";
 import { readMachineSettings } from "../../../controllers/shared/machine_settings.ts";
-import { codeOf } from "../../../lib/base/errors.ts";
 import { withScales } from "../../../controllers/rollout/drain/scales.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { waitsForReplicas } from "../../../resources/cluster/disruption_budget.ts";
@@ -49,10 +48,7 @@ export async function predictPinned(
       .then((listed) =>
         withScales(listed, (path) => kubernetes.find(node.cluster, path, { signal }))
       )
-      .catch((error) => {
-        if (codeOf(error) === undefined && !signal.aborted) throw error;
-        return whyUnknown();
-      });
+      .catch(whyUnknown);
     reading = { cluster, atMs: clock.nowMs(), pods };
     READINGS.set(kubernetes, reading);
     const own = reading;

@@ -13,10 +13,10 @@ import { type ClusterPods, readClusterPods } from "../../../controllers/rollout/
 import { isMovable } from "../../../controllers/rollout/drain/rule.ts";
 import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
 import { readMachineSettings } from "../../../controllers/shared/machine_settings.ts";
-import { codeOf } from "../../../lib/base/errors.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import { withScales } from "../../../controllers/rollout/drain/scales.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import {
@@ -252,13 +252,15 @@ async function describeCluster(
       await readClusterPods(list),
       (path) => kubernetes.find(target, path, { signal }),
     );
+    // With many workloads, each of the next two steps takes long.
+    await longLoops.pause();
     const ms = drains.waitsForReplicas ? estimateReplicaWaitMs(cluster, drains, atOnce) : 0;
+    await longLoops.pause();
     const duration = { ms, isInSequence: true };
     return describeDrains(cluster, drains, nowMs).map((text, at) =>
       at === 0 ? { text, duration } : { text }
     );
   } catch (error) {
-    if (codeOf(error) === undefined && !signal.aborted) throw error;
-    return [{ text: `The workloads that cannot move are unknown, because ${whyUnknown()}.` }];
+    return [{ text: `The workloads that cannot move are unknown, because ${whyUnknown(error)}.` }];
   }
 }

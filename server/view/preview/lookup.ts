@@ -10,6 +10,7 @@ import {
   readCollection,
 } from "../../../adapters/kubernetes/collections.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
 
 /** The wait for the first answer of the API, in ms. */
 const ANSWER_MS = 4_000;
@@ -21,8 +22,8 @@ const ALL_PODS_MS = 10_000;
 export interface Lookup {
   readonly list: ListObjects;
   readonly signal: AbortSignal;
-  /** Completes "unknown, because". */
-  whyUnknown(): string;
+  /** Completes "unknown, because" for a failed read. Throws an error that the API has not caused. */
+  whyUnknown(error: unknown): string;
 }
 
 /** Starts the time limits. */
@@ -41,9 +42,11 @@ export function startLookup(kubernetes: ListCalls, target: KubernetesTarget): Lo
     list: Object.assign((path: string) => list(path).then(answered), {
       reduced: <T>(collection: Collection<T>) => readCollection(list, collection).then(answered),
     }),
-    whyUnknown: () =>
-      limit.aborted
-        ? "the pods are still being listed; ask again in a minute"
-        : "the Kubernetes API does not list the pods",
+    whyUnknown: (error) => {
+      if (limit.aborted) return "the pods are still being listed; ask again in a minute";
+      if (signal.aborted) return "the Kubernetes API does not answer";
+      if (codeOf(error) === undefined) throw error;
+      return `a call to the Kubernetes API has failed (${formatError(error)})`;
+    },
   };
 }

@@ -50,22 +50,19 @@ export function nameOf({ metadata }: Tree): string {
   return ["namespace", "name"].map((key) => asText(valueAt(metadata, key))).join("/");
 }
 
-/** The warning for a plan that drains nodes; absent also if Kubernetes is down. */
+/** The warning for a plan that drains nodes. */
 export async function warnOfPodBudgets(
   kubernetes: ListCalls,
   target: KubernetesTarget,
 ): Promise<string | undefined> {
-  const { list, signal, whyUnknown } = startLookup(kubernetes, target);
-  let isPartial = false;
+  const { list, whyUnknown } = startLookup(kubernetes, target);
+  let cause: string | undefined;
   const sentences = await describeBlockingBudgets(withFallback(list, (error) => {
-    if (codeOf(error) === undefined && !signal.aborted) throw error;
-    isPartial ||= signal.aborted;
+    if (codeOf(error) !== "notFound") cause ??= whyUnknown(error);
     return [];
   }));
-  if (isPartial) {
-    sentences.push(
-      `Whether a PodDisruptionBudget blocks a drain is unknown, because ${whyUnknown()}.`,
-    );
+  if (cause !== undefined) {
+    sentences.push(`Whether a PodDisruptionBudget blocks a drain is unknown, because ${cause}.`);
   }
   return sentences.join(" ") || undefined;
 }

@@ -31,8 +31,20 @@ Deno.test("a plan names only the PodDisruptionBudgets that can never allow an ev
     await warnOfPodBudgets({ list }, target) ?? "",
     /^PodDisruptionBudget shop\/db1-primary can never/,
   );
-  const down = () => Promise.reject(new CodedError("unavailable", "no API"));
-  strictEqual(await warnOfPodBudgets({ list: down }, target), undefined);
+});
+
+Deno.test("a plan says that budgets are unknown if a list fails, but not for a missing kind", async () => {
+  const warn = (failing: string, code: "unavailable" | "notFound") =>
+    warnOfPodBudgets({
+      list: (_, path) =>
+        path.includes(failing)
+          ? Promise.reject(new CodedError(code, "no API"))
+          : Promise.resolve(path.includes("policy") ? [budget("db", 1, 1)] : []),
+    }, target);
+  for (const failing of ["policy", "cnpg", "/pods"]) {
+    match(await warn(failing, "unavailable") ?? "", /Whether .* is unknown, because .*no API/);
+  }
+  match(await warn("cnpg", "notFound") ?? "", /shop\/db can never/);
 });
 
 /** The objects are keyed by their plural. */
