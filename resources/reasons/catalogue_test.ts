@@ -27,7 +27,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     ClusterSkipped StagedUpgradeInProgress StagedUpgradeSoaking
     TalosAPIUnreachable TalosUpgradeInProgress TargetUnreachable WaitingForBootstrap
     WaitingForDisruptionBudget WaitingForHealthChecks WaitingForVolumeDetach DisruptionCallFailed
-    MachineOutOfService ShutdownPending WaitingForHook WaitingForReplicas
+    MachineOutOfService ShutdownPending WaitingForHook WaitingForReplicas WaitingForGracePeriod
     RebootInProgress HelmHookRunning CniChangeInTest
     WaitingForCanary WaitingForStateStore WaitingForProbeBaseline
     WaitingForControlPlaneHandover WaitingForDependency WaitingForDeprovisioning WaitingForEtcd

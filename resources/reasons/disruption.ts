@@ -127,6 +127,13 @@ export const DisruptionReason = defineReasons({
       otherwise("Adapt the workload to the change, and resume the rollout."),
     ],
   },
+  WaitingForGracePeriod: {
+    severity: "progress",
+    message: (pods: readonly string[]) =>
+      `evicted pods are within their grace period: ${listedNames(pods)}`,
+    description: "An evicted pod has its whole terminationGracePeriodSeconds to stop.",
+    outlook: "Batuta continues when the pods have terminated.",
+  },
   WaitingForVolumeDetach: {
     severity: "progress",
     message: (volumes: readonly string[]) =>

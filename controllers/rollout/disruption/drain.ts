@@ -150,13 +150,10 @@ export async function drainRound(
   }
   const left = (await list()).filter(({ uid }) => next.some((pod) => pod.uid === uid));
   if (left.length + held.length === 0) return { pods, isDone: false };
-  // No drain times out while it waits for a replica.
   const inGrace = left.filter(({ deletionMs }) => deletionMs - drain.nowMs > LONG_GRACE_MS);
   if (inGrace.length > 0 && !drain.endsOnTimeout) {
-    const detail = `evicted pods are within their grace period: ${
-      listedNames(inGrace.map(nameOf))
-    }`;
-    return { pods, isDone: false, blocker: DisruptionReason.WaitingForReplicas(detail) };
+    const blocker = DisruptionReason.WaitingForGracePeriod(inGrace.map(nameOf));
+    return { pods, isDone: false, blocker };
   }
   const message = left.length > 0
     ? `evicted pods have not terminated: ${listedNames(left.map(nameOf))}`

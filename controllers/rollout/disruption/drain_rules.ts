@@ -13,11 +13,19 @@ import {
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { countedMs } from "../../../lib/base/listening.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
-import { isReplicaWait } from "../drain/decision.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { isCordonRequested } from "../../safety/guards/pending_operations.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
+
+/** The waits for a workload, which the drain timeout neither ends nor counts. */
+const UNTIMED_WAITS: readonly (string | undefined)[] = [
+  DisruptionReason.ChangeBreaksWorkload.code,
+  DisruptionReason.ReplicaNotReady.code,
+  DisruptionReason.WaitingForGracePeriod.code,
+  DisruptionReason.WaitingForReplicas.code,
+];
 
 /** The pods of a broken machine may never terminate, but a refused eviction still holds its wipe. */
 export function drainRulesOf(situation: Situation): DrainRules {
@@ -38,7 +46,7 @@ export function observeReplicaWait(
   { waitedForReplica, blockerCode }: Situation["record"],
   nowMs: number,
 ): Changes {
-  const waits = isReplicaWait(blockerCode);
+  const waits = UNTIMED_WAITS.includes(blockerCode);
   return {
     waitedForReplica: waits,
     ...waitedForReplica && !waits && { replicaWaitEnded: timestampFromMs(nowMs) },
@@ -48,7 +56,7 @@ export function observeReplicaWait(
 /** Only a wait for an eviction or a call times out. */
 export function isDrainLate(situation: Situation): boolean {
   const { since, replicaWaitEnded = since, blockerCode, drainWait } = situation.record;
-  if (isReplicaWait(blockerCode)) return false;
+  if (UNTIMED_WAITS.includes(blockerCode)) return false;
   const startMs = Math.max(instantMs(since), instantMs(replicaWaitEnded));
   const hasTimedOut = drainWait === DrainWait.TIMED_OUT;
   return countedMs(situation, startMs, hasTimedOut) > situation.settings.drainTimeoutMs;

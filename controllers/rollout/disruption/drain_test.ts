@@ -189,7 +189,7 @@ Deno.test("a long grace period is no delay of the drain, unless its timeout is a
   const { round, change } = nodeWith("loki");
   change("loki", { isTerminating: true, deletionMs: NOW + 4_800_000 });
   const codeOf = async (options: Partial<Drain>) => (await round(options)).blocker?.code;
-  strictEqual(await codeOf({ nowMs: NOW + 4_000_000 }), "WaitingForReplicas");
+  strictEqual(await codeOf({ nowMs: NOW + 4_000_000 }), "WaitingForGracePeriod");
   strictEqual(await codeOf({ nowMs: NOW + 4_800_000 }), "DrainingNode");
   strictEqual(await codeOf({ endsOnTimeout: true }), "DrainingNode");
 });

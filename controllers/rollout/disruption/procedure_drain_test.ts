@@ -254,7 +254,14 @@ Deno.test("a queued machine is uncordoned only if it has a node and no budget sl
 Deno.test("the drain timeout neither ends nor counts a wait for replicas", () => {
   const forced = { ...LATE, settings: { ...settingsOf(), rebootAnyway: "always" } };
   for (const facts of [LATE, forced, { ...LATE, ...REMOVAL, ...BASIC }]) {
-    for (const blockerCode of ["WaitingForReplicas", "ReplicaNotReady", "ChangeBreaksWorkload"]) {
+    for (
+      const blockerCode of [
+        "WaitingForReplicas",
+        "WaitingForGracePeriod",
+        "ReplicaNotReady",
+        "ChangeBreaksWorkload",
+      ]
+    ) {
       strictEqual(decide({ ...BLOCKED, blockerCode }, facts), `DRAIN drain ${blockerCode}`);
     }
     const replicaWaitEnded = timestampFromMs(LATE.nowMs);

@@ -55,14 +55,6 @@ export function needsUncordon(drain: NodeDrain | undefined, request: string): bo
   return drain?.request === request && [State.STOPPED, State.DEFERRED].includes(drain.state);
 }
 
-/** Whether a drain waits for a replica. Only an exemption overrides that, and no timeout does. */
-export function isReplicaWait(blockerCode: string | undefined): boolean {
-  const { ChangeBreaksWorkload, ReplicaNotReady, WaitingForReplicas } = DisruptionReason;
-  return [ChangeBreaksWorkload, ReplicaNotReady, WaitingForReplicas].some(({ code }) =>
-    code === blockerCode
-  );
-}
-
 /** Whether a replica has stopped a drain of the cluster. */
 export function hasStoppedDrain(spec: ClusterDrainStatusSpec | undefined): boolean {
   return spec?.drains.some(({ state }) => state === State.STOPPED) ?? false;
