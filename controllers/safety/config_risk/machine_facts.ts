@@ -22,7 +22,8 @@ import {
   type TypesOf,
   unread,
 } from "../../../lib/cosi/inputs.ts";
-import type { Resource } from "../../../lib/cosi/resource.ts";
+import { type Memo, memoize } from "../../../lib/cosi/memo.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
 import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -326,27 +327,37 @@ const OF_MEMBERS = {
   listed: LISTED_SOURCES,
 };
 
+type MemberRisks = Memo<ResourceType, Risk[]>;
+
+/** By cluster and machine. Each step of a rollout asks again about all machines that still wait. */
+const LAST_RISKS = new WeakMap<object, Map<string, MemberRisks>>();
+
+async function readMemberRisks(id: string, reader: Reader): Promise<Risk[]> {
+  const member = await reader.find(ClusterMachine, id);
+  const config = (await reader.find(ClusterMachineConfig, id))?.spec.data;
+  const status = await reader.find(ClusterMachineConfigStatus, id);
+  // A leaving machine often loses its patches, and gets no further configuration.
+  const node = await reader.find(MachineSetNode, id);
+  if (!member || !config || isBeingRemoved(member.metadata, node?.metadata)) return [];
+  const drift = status?.spec.drift;
+  return drift && isApplied(config, status)
+    ? [driftRisk(drift)]
+    : await readConfigRisks(member, config, status, reader);
+}
+
 /** For a Cluster: the risks of the configurations that its machines have not received yet. */
 export const PENDING_CONFIG_RISKS: Input<TypesOf<typeof OF_MEMBERS>, LocatedRisk[]> = {
   mapped: mappedOf(OF_MEMBERS),
   async read(cluster, reader) {
-    const found: LocatedRisk[] = [];
-    for (const member of await OF_MEMBERS.members.read(cluster, reader)) {
-      const { id } = member.metadata;
+    const [last, next] = [LAST_RISKS.get(cluster.metadata), new Map<string, MemberRisks>()];
+    for (const { metadata: { id } } of await OF_MEMBERS.members.read(cluster, reader)) {
       const config = (await reader.find(ClusterMachineConfig, id))?.spec.data;
       const status = await reader.find(ClusterMachineConfigStatus, id);
-      const drift = status?.spec.drift;
-      if (config === undefined || isApplied(config, status) && drift === undefined) continue;
-      // A leaving machine often loses its patches, and gets no further configuration.
-      const node = await reader.find(MachineSetNode, id);
-      if (isBeingRemoved(member.metadata, node?.metadata)) continue;
-      if (drift && isApplied(config, status)) {
-        found.push({ risk: driftRisk(drift), machines: [id] });
-      }
+      if (config === undefined || isApplied(config, status) && !status?.spec.drift) continue;
       await longLoops.pause();
-      const risks = await readConfigRisks(member, config, status, reader);
-      found.push(...risks.map((risk) => ({ risk, machines: [id] })));
+      next.set(id, await memoize(last?.get(id), reader, (each) => readMemberRisks(id, each)));
     }
-    return found;
+    LAST_RISKS.set(cluster.metadata, next);
+    return [...next].flatMap(([id, { value }]) => value.map((risk) => ({ risk, machines: [id] })));
   },
 };
