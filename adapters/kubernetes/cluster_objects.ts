@@ -139,19 +139,22 @@ function controllersOf(group: string, kind: string): Collection<ListedController
 export interface PlacementObjects extends Placement {
   readonly nodes: readonly ListedNode[];
   readonly pods: readonly ListedPod[];
-  readonly terminating: readonly ListedPod[];
+  /** Also the pods that terminate or have ended. */
+  readonly listed: readonly ListedPod[];
   /** Empty if no pod has a claim. */
   readonly volumes: readonly ListedVolume[];
 }
 
-/** Reads the nodes, the pods, and their volumes. */
-export async function readPlacementObjects(list: ListObjects): Promise<PlacementObjects> {
+/** Reads the nodes, the pods unless they are given, and their volumes. */
+export async function readPlacementObjects(
+  list: ListObjects,
+  given?: readonly ListedPod[],
+): Promise<PlacementObjects> {
   const nodes = await readCollection(list, NODES);
-  const listed = await readCollection(list, PODS);
+  const listed = given ?? await readCollection(list, PODS);
   const pods = listed.filter(occupiesNode);
-  const terminating = listed.filter(({ isTerminating }) => isTerminating);
   if (pods.every(({ claims }) => claims.length === 0)) {
-    return { nodes, pods, terminating, volumes: [] };
+    return { nodes, pods, listed, volumes: [] };
   }
   const volumes = await readCollection(list, VOLUMES);
   const termsByClaim = new Map(volumes.map(({ claim, terms }) => [claim, terms]));
@@ -160,5 +163,5 @@ export async function readPlacementObjects(list: ListObjects): Promise<Placement
     const all = pod.lastingClaims.map((name) => termsByClaim.get(`${pod.namespace}/${name}`) ?? []);
     return { ...pod, volumes: all.filter(({ length }) => length > 0) };
   };
-  return { nodes, pods: pods.map(withVolumes), terminating, volumes };
+  return { nodes, pods: pods.map(withVolumes), listed, volumes };
 }

@@ -9,8 +9,6 @@ import { type PlacementPod, readPlacementPod } from "./placement_objects.ts";
 export interface ListedPod extends PlacementPod {
   /** It runs until it is deleted, and its controller then replaces it. */
   readonly isReplica: boolean;
-  /** The end of a terminating pod's grace period; else 0. */
-  readonly deadlineMs: number;
   /** The API version of its controller. */
   readonly apiVersion: string;
   /** The `minReadySeconds` of its controller, in ms. */
@@ -49,11 +47,10 @@ const MAX_ERROR_LENGTH = 240;
 /** Reads a pod. Only other objects tell its `volumes`, `minReadyMs`, and whether it shares a volume. */
 export function readListedPod(object: Tree): ListedPod {
   const pod = readPlacementPod(object);
-  const { ownerReferences, deletionTimestamp } = asTree(object.metadata);
+  const { ownerReferences } = asTree(object.metadata);
   return {
     ...pod,
     isReplica: isReplica(pod, object),
-    deadlineMs: timeOf(deletionTimestamp),
     apiVersion: asText(asTrees(ownerReferences).find(({ controller }) => controller)?.apiVersion),
     minReadyMs: 0,
     ...readTimes(object),

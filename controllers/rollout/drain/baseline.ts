@@ -21,7 +21,7 @@ import {
   TrackedWorkloadSchema,
 } from "../../../proto/gen/batuta/drain_pb.ts";
 import { predictRefusal } from "./pod_budgets.ts";
-import { type ClusterPods, isStorage, type Replica } from "./replicas.ts";
+import { type ClusterPods, countWanted, isStorage, type Replica } from "./replicas.ts";
 
 /** The records of those of these workloads that have a ready replica. */
 export function takeBaseline(cluster: ClusterPods, names: Iterable<string>): TrackedWorkload[] {
@@ -36,8 +36,7 @@ export function takeBaseline(cluster: ClusterPods, names: Iterable<string>): Tra
       name: first.workload,
       apiVersion: first.apiVersion,
       revision: first.revision,
-      wanted: cluster.desired.get(first.workload)?.replicas ??
-        cluster.replicas.get(first.workload)?.length ?? 0,
+      wanted: countWanted(first.workload, cluster),
       pin: pins.get(first.workload) ?? Pin.NONE,
       isReplicated: ready.length > 1,
       isSpread: countNodes(ready) > 1,

@@ -28,10 +28,11 @@ import { type DrainRequest, isInPlace, type RolloutContext, type RolloutNodes } 
 import { isRecreating, listAvoidedNodes } from "./failures.ts";
 import { type NodeFacts, planNode, withState } from "./node_plan.ts";
 import type { ClusterPods, Replica } from "./replicas.ts";
-import { hasSameKeys, updateWorkloads } from "./rollout_workloads.ts";
+import { hasSameKeys, readRecords, updateWorkloads } from "./rollout_workloads.ts";
+import { pack } from "./stored_workloads.ts";
+import { isSettled } from "./tracking.ts";
+import { byNeedForRoom } from "./baseline.ts";
 import { isBlocked } from "./decision.ts";
-
-const ATTEMPTS = ["patchAttempt", "upgradeAttempt", "drainAttempt"] as const;
 
 /** The inputs of the plan. */
 export interface DrainFacts {
@@ -43,7 +44,7 @@ export interface DrainFacts {
   readonly cluster: ClusterPods | string | undefined;
   readonly exempt: readonly string[];
   readonly waitsForReplicas: boolean;
-  readonly attempts: Pick<RolloutWorkloads, (typeof ATTEMPTS)[number]>;
+  readonly attempts: Pick<RolloutWorkloads, "patchAttempt" | "upgradeAttempt" | "drainAttempt">;
   /** The nodes on which a configuration has failed. */
   readonly failedNodes: readonly string[];
   /** An unhealthy machine waits for a rollout slot. */
@@ -83,23 +84,17 @@ export function planDrains(facts: DrainFacts): DrainPlan {
     evictions: new Set(),
     avoided: new Set(),
   };
-  const kept = listKeptRollouts(facts);
-  if (typeof cluster === "object") decideNodes(pass, kept, cluster, facts);
+  if (typeof cluster === "object") decideNodes(pass, cluster, facts);
   if (typeof cluster === "string") {
     for (const entry of pass.entries.filter(isOpen)) {
-      entry.drain = withRevocation(
-        entry.drain,
-        withoutPods(entry, cluster, kept, facts),
-        facts.nowMs,
-      );
+      entry.drain = withRevocation(entry.drain, withoutPods(entry, cluster, facts), facts.nowMs);
     }
   }
   const rollouts = facts.rollouts.flatMap((rollout) => {
-    const workloads = pass.records.get(rollout)?.values().toArray() ??
-      kept.find((each) => hasSameKeys(each, rollout))?.workloads.map(withoutTimer);
-    return workloads
-      ? create(RolloutWorkloadsSchema, { keys: [...rollout.keys], workloads, ...attempts })
-      : [];
+    const records = pass.records.get(rollout) ?? withoutTimers(readRecords(facts, rollout));
+    if (records === undefined) return [];
+    const packed = pack(records, stored?.rollouts.find((each) => hasSameKeys(each, rollout)));
+    return create(RolloutWorkloadsSchema, { keys: [...rollout.keys], ...packed, ...attempts });
   });
   const avoided = [
     ...pass.avoided,
@@ -178,33 +173,18 @@ function listEntries({ requests, stored, nowMs }: DrainFacts): Entry[] {
   );
 }
 
-/** A retry ends the failures, but keeps the knowledge from before the first change. */
-function listKeptRollouts({ stored, attempts }: DrainFacts): RolloutWorkloads[] {
-  return (stored?.rollouts ?? []).map((rollout) => {
-    if (ATTEMPTS.every((key) => rollout[key] === attempts[key])) return rollout;
-    const cleared = { failure: undefined, wasRecreated: false, awaitedPod: "", testPod: "" };
-    return {
-      ...rollout,
-      workloads: rollout.workloads.map((record) => ({ ...record, ...cleared })),
-    };
-  });
-}
-
 /** Between two drains nobody looks at the pods, so an unready one may have recovered meanwhile. */
-function withoutTimer(record: TrackedWorkload): TrackedWorkload {
-  return record.expectedReady > 0 || record.awaitedPod === ""
-    ? record
-    : { ...record, awaitedPod: "" };
+function withoutTimers(records: Map<string, TrackedWorkload> | undefined): typeof records {
+  for (const [name, record] of records ?? []) {
+    if (record.awaitedPod === "" || record.expectedReady > 0) continue;
+    records?.set(name, { ...record, awaitedPod: "" });
+  }
+  return records;
 }
 
 /** If the API has not answered since before the rollout, the change may be its fix. */
-function withoutPods(
-  { request, drain }: Entry,
-  error: string,
-  kept: readonly RolloutWorkloads[],
-  facts: DrainFacts,
-): NodeDrain {
-  const hasBaseline = kept.some((each) => hasSameKeys(each, request) && each.workloads.length > 0);
+function withoutPods({ request, drain }: Entry, error: string, facts: DrainFacts): NodeDrain {
+  const hasBaseline = Boolean(readRecords(facts, request)?.size);
   const isLate = Math.abs(facts.nowMs - drain.sinceMs) >= UNLISTED_PODS_MS;
   const goesOn = isInPlace(request) && (!facts.waitsForReplicas || (isLate && !hasBaseline));
   const reason = DisruptionReason.DisruptionCallFailed(`the pods cannot be listed: ${error}`);
@@ -213,12 +193,7 @@ function withoutPods(
   return drain.state === State.STOPPED ? own : withState(own, State.WAITING, reason);
 }
 
-function decideNodes(
-  pass: Pass,
-  stored: readonly RolloutWorkloads[],
-  cluster: ClusterPods,
-  facts: DrainFacts,
-): void {
+function decideNodes(pass: Pass, cluster: ClusterPods, facts: DrainFacts): void {
   const { entries } = pass;
   const reserve = findFreeRoom(cluster)();
   const cordoned = new Set(
@@ -226,12 +201,6 @@ function decideNodes(
   );
   const rebooting = nodesOf(entries.filter(({ request }) => request.kind === "reboot"))
     .intersection(cordoned);
-  const sources = {
-    stored,
-    evicting: facts.stored?.evictions ?? [],
-    exempt: facts.exempt,
-    rebooting,
-  };
   for (const entry of entries.filter(isOpen)) {
     const { request } = entry;
     const rollout = facts.rollouts.find((each) => hasSameKeys(each, request));
@@ -248,15 +217,18 @@ function decideNodes(
     };
     const records = pass.records.getOrInsertComputed(
       rollout,
-      () => updateWorkloads(sources, context),
+      () => updateWorkloads(facts, rebooting, context),
     );
-    const workloads = [...records.values()].map((record) => ({
-      record,
-      // A pod that an earlier node is about to lose keeps no workload available.
-      pods: (cluster.replicas.get(record.name) ?? []).map((pod) =>
-        pass.evictions.has(pod) ? { ...pod, isReady: false } : pod
-      ),
-    }));
+    const workloads = records.values()
+      .map((record) => ({ record, pods: cluster.replicas.get(record.name) ?? [] }))
+      .filter((each) =>
+        each.pods.some(({ node }) => node === request.node) || !isSettled(each, context)
+      )
+      .map(({ record, pods }) => ({
+        record,
+        // A pod that an earlier node is about to lose keeps no workload available.
+        pods: pods.map((pod) => pass.evictions.has(pod) ? { ...pod, isReady: false } : pod),
+      })).toArray().sort((left, right) => byNeedForRoom(left.pods, right.pods));
     const plan = planNode({
       ...placeAmong(entries, entry, rebooting),
       request,

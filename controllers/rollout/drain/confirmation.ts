@@ -10,18 +10,12 @@
 
 import { equals } from "@bufbuild/protobuf";
 import { PODS } from "../../../adapters/kubernetes/cluster_objects.ts";
-import {
-  type Collection,
-  isSame,
-  type ListObjects,
-  mayLag,
-  readCollection,
-} from "../../../adapters/kubernetes/collections.ts";
+import { isSame, type ListObjects, mayLag } from "../../../adapters/kubernetes/collections.ts";
 import { type ListedPod, readListedPod } from "../../../adapters/kubernetes/listed_pod.ts";
 import type { FindObject } from "../../../adapters/kubernetes/node_workloads.ts";
+import { limitConcurrency } from "../../../lib/base/concurrency_limit.ts";
 import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import { nextTick } from "../../../lib/base/tick.ts";
-import { limitConcurrency } from "../../../lib/base/concurrency_limit.ts";
 import {
   type ClusterDrainStatusSpec,
   NodeDrain_State as State,
@@ -31,7 +25,7 @@ import { type DrainFacts, type DrainPlan, planDrains } from "./cluster_plan.ts";
 import { type ClusterPods, readClusterPods, type Replica } from "./replicas.ts";
 import { withScales } from "./scales.ts";
 
-/** If this many ready replicas of a workload are as cached, its others are not read. */
+/** So many other ready replicas of a workload are read, and twice as many after each surprise. */
 const SAMPLED_REPLICAS = 3;
 
 const PARALLEL_READS = 8;
@@ -46,129 +40,97 @@ export interface PodSource {
 /**
  * Reads the cluster. `plan` is absent if the pods were just listed, or cannot be.
  *
- * @param gather Reads the other facts. It runs after each read of pods, as a pause may have begun.
+ * @param gather Reads the other facts. It runs after each call, as a pause may have begun.
  */
 export async function gatherConfirmed<F extends DrainFacts>(
   source: PodSource,
   stored: ClusterDrainStatusSpec | undefined,
   gather: (cluster: ClusterPods | string) => Promise<F>,
 ): Promise<F & { readonly plan?: DrainPlan }> {
-  const pods = new ConfirmedPods(source.list, source.find);
-  const asText = (error: unknown): string => {
-    if (codeOf(error) === undefined || source.signal?.aborted) throw error;
-    return formatError(error);
-  };
-  const read = () =>
-    readClusterPods(pods.list).then((each) => withScales(each, source.find, stored)).catch(asText);
-  let facts = await gather(await read());
-  while (typeof facts.cluster === "object" && pods.mayLag) {
-    // A plan of many workloads takes long, so other work goes first.
-    await nextTick();
-    const [cluster, requests, plan] = [facts.cluster, facts.requests, planDrains(facts)];
-    const result = await pods.confirm(facts, plan, cluster).catch(asText);
-    if (typeof result === "string") return await gather(result);
-    if (!result.hasRead) return { ...facts, plan };
-    facts = await gather(result.differs ? await read() : cluster);
-    if (!result.differs && isSame(requests, facts.requests)) return { ...facts, plan };
-  }
-  return facts;
-}
-
-/** The pods of one pass: those of the cache, except for those that have been read since. */
-class ConfirmedPods {
-  /** Lists the cluster with the confirmed pods. */
-  readonly list: ListObjects;
-  readonly #list: ListObjects;
-  readonly #find: FindObject;
-  readonly #inTurn = limitConcurrency(PARALLEL_READS);
-  readonly #nodes = new Set<string>();
-  /** By UID; `undefined` for a pod that is gone. */
-  readonly #pods = new Map<string, ListedPod | undefined>();
-  #cached: readonly ListedPod[] | undefined;
-
-  constructor(list: ListObjects, find: FindObject) {
-    this.#list = list;
-    this.#find = find;
-    this.list = Object.assign((path: string) => list(path), {
-      reduced: <T>(collection: Collection<T>) =>
-        collection === PODS as Collection<unknown>
-          ? this.#listPods() as Promise<readonly T[]>
-          : readCollection(list, collection),
-    });
-  }
-
-  /** Reads the pods that a plan relies on, unless they have been read. */
-  async confirm(
-    facts: DrainFacts,
-    plan: DrainPlan,
-    cluster: ClusterPods,
-  ): Promise<Record<"hasRead" | "differs", boolean>> {
-    const before = await this.#listPods();
-    const nodes = [...listNodesAtStake(facts, plan, cluster).difference(this.#nodes)];
-    const own = (await Promise.all(nodes.map((node) => this.#readNode(node)))).flat();
-    const draining = new Set(facts.requests.map(({ node }) => node));
-    const isChanged = (node: string) => facts.rollouts.some(({ changed }) => changed.has(node));
-    const rankOf = ({ node }: Replica): number => draining.has(node) ? 2 : Number(isChanged(node));
-    const workloads = new Set(own.filter((pod) => pod.isReplica).map(({ workload }) => workload));
-    await Promise.all([...workloads].map(async (workload) => {
-      const ready = (cluster.replicas.get(workload) ?? [])
-        .filter(({ isReady, node }) => isReady && !this.#nodes.has(node))
-        .sort((left, right) => rankOf(left) - rankOf(right));
-      const sample = ready.splice(0, SAMPLED_REPLICAS);
-      const areAsCached = await Promise.all(sample.map((pod) => this.#isAsCached(pod)));
-      if (areAsCached.every(Boolean) && sample.some((pod) => rankOf(pod) < 2)) return;
-      await Promise.all(ready.map((pod) => this.#isAsCached(pod)));
-    }));
-    const isRead = (pod: ListedPod) => this.#nodes.has(pod.node) || this.#pods.has(pod.uid);
-    const earlier = nodes.length === 0 ? [] : before.filter(isRead);
-    const present = [...this.#pods.values()].filter((pod) => pod !== undefined);
-    const isUnchanged = earlier.length === present.length &&
-      earlier.every((pod) => isSame(pod, this.#pods.get(pod.uid)));
-    return { hasRead: nodes.length > 0, differs: nodes.length > 0 && !isUnchanged };
-  }
-
-  /** Whether the pods have come from the cache. */
-  get mayLag(): boolean {
-    return this.#list.reduced !== undefined && mayLag(this.#cached ?? []);
-  }
-
-  async #listPods(): Promise<readonly ListedPod[]> {
-    const cached = this.#cached ??= await readCollection(this.#list, PODS);
-    if (this.#nodes.size === 0) return cached;
-    return cached.filter(({ node, uid }) => !this.#nodes.has(node) && !this.#pods.has(uid))
-      .concat([...this.#pods.values()].filter((pod) => pod !== undefined));
-  }
-
-  async #readNode(node: string): Promise<ListedPod[]> {
-    const path = `${PODS.path}?fieldSelector=${encodeURIComponent(`spec.nodeName=${node}`)}`;
-    const pods = (await this.#inTurn(() => this.#list(path))).map(readListedPod);
-    for (const [uid, pod] of this.#pods) if (pod?.node === node) this.#pods.set(uid, undefined);
-    for (const pod of pods) this.#pods.set(pod.uid, pod);
-    this.#nodes.add(node);
-    return pods;
-  }
-
-  async #isAsCached(cached: Replica): Promise<boolean> {
-    const [namespace, name] = [cached.namespace, cached.name].map(encodeURIComponent);
-    if (!this.#pods.has(cached.uid)) {
-      const path = `/api/v1/namespaces/${namespace}/pods/${name}`;
-      const object = await this.#inTurn(() => this.#find(path));
-      const pod = object && readListedPod(object);
-      this.#pods.set(cached.uid, pod?.uid === cached.uid ? pod : undefined);
+  const { list, find, signal } = source;
+  try {
+    let cluster = await readClusterPods(list);
+    const isCached = list.reduced !== undefined && mayLag(cluster.listed);
+    // The names of the nodes, and the UIDs of the pods.
+    const confirmed = new Set<string>();
+    for (let sampled = SAMPLED_REPLICAS;;) {
+      const unscaled = await gather(cluster);
+      const scaled = await withScales(cluster, find, unscaled);
+      const facts = scaled === cluster ? unscaled : await gather(scaled);
+      if (!isCached) return facts;
+      // A plan of many workloads takes long, so other work goes first.
+      await nextTick();
+      const plan = planDrains(facts);
+      const atStake = listNodesAtStake(facts.requests, stored, plan.spec, cluster);
+      const nodes = atStake.difference(confirmed);
+      const siblings = listSiblings(atStake, sampled, facts, cluster)
+        .filter(({ node, uid }) => !confirmed.has(node) && !confirmed.has(uid));
+      if (nodes.size + siblings.length === 0) return { ...facts, plan };
+      for (const key of [...nodes, ...siblings.map(({ uid }) => uid)]) confirmed.add(key);
+      const pods = await readAgain(source, cluster.listed, nodes, siblings);
+      if (pods === undefined) {
+        const later = await gather(scaled);
+        if (isSame(later.requests, facts.requests)) return { ...later, plan };
+      } else {
+        cluster = await readClusterPods(list, pods);
+        sampled *= 2;
+      }
     }
-    const pod = this.#pods.get(cached.uid);
-    return pod !== undefined && isSame(healthOf(pod), healthOf(cached));
+  } catch (error) {
+    if (codeOf(error) === undefined || signal?.aborted) throw error;
+    return await gather(formatError(error));
   }
 }
 
-function healthOf(pod: ListedPod): unknown[] {
-  return [pod.isReady, pod.isTerminating, pod.phase, pod.readyChangedMs, pod.runningSinceMs];
+/** All pods, with these nodes and pods as the API server has them; absent if none differs. */
+async function readAgain(
+  { list, find }: PodSource,
+  cached: readonly ListedPod[],
+  nodes: ReadonlySet<string>,
+  pods: readonly Replica[],
+): Promise<ListedPod[] | undefined> {
+  const inTurn = limitConcurrency(PARALLEL_READS);
+  const objects = await Promise.all([
+    ...[...nodes].map((node) =>
+      inTurn(() => list(`${PODS.path}?fieldSelector=spec.nodeName%3D${node}`))
+    ),
+    ...pods.map(({ namespace, name }) =>
+      inTurn(() => find(`/api/v1/namespaces/${namespace}/pods/${name}`))
+    ),
+  ]);
+  const read = objects.flatMap((each) => each ?? []).map(readListedPod);
+  const fresh = new Map(read.map((pod) => [pod.uid, pod]));
+  const uids = new Set([...pods, ...read].map(({ uid }) => uid));
+  const isRead = ({ node, uid }: ListedPod): boolean => nodes.has(node) || uids.has(uid);
+  const old = cached.filter(isRead);
+  return old.length === fresh.size && old.every((pod) => isSame(pod, fresh.get(pod.uid)))
+    ? undefined
+    : [...cached.filter((pod) => !isRead(pod)), ...fresh.values()];
+}
+
+/** The ready replicas on which the workloads of these nodes rely, first those on unchanged nodes. */
+function listSiblings(
+  nodes: ReadonlySet<string>,
+  sampled: number,
+  { requests, rollouts }: DrainFacts,
+  { pods, replicas }: ClusterPods,
+): Replica[] {
+  const draining = new Set(requests.map(({ node }) => node));
+  const rankOf = ({ node }: Replica): number =>
+    draining.has(node) ? 2 : Number(rollouts.some(({ changed }) => changed.has(node)));
+  const own = new Set(pods.filter(({ node }) => nodes.has(node)).map(({ workload }) => workload));
+  return [...own].flatMap((workload) =>
+    (replicas.get(workload) ?? []).filter(({ isReady, node }) => isReady && !nodes.has(node))
+      .sort((left, right) => rankOf(left) - rankOf(right))
+      .filter(({ node }, at) => at < sampled || draining.has(node))
+  );
 }
 
 /** The nodes that lose a pod, that may lose all, or whose drain changes. */
 function listNodesAtStake(
-  { requests, stored }: DrainFacts,
-  { spec }: DrainPlan,
+  requests: DrainFacts["requests"],
+  stored: ClusterDrainStatusSpec | undefined,
+  spec: ClusterDrainStatusSpec,
   cluster: ClusterPods,
 ): Set<string> {
   const drains = requests.filter(({ machine, stage }) => {

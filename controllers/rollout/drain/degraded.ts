@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Recognizes a workload that wants several replicas, and had only one ready from the start. @module */
+/** Recognizes a workload that may want several replicas, and had only one ready from the start. @module */
 
 import { TrackedWorkload_Pin as Pin } from "../../../proto/gen/batuta/drain_pb.ts";
 import type { RolloutContext, Workload } from "./facts.ts";
 import type { Replica } from "./replicas.ts";
-import { isCrashLooping, startLimitMs } from "./tracking.ts";
+import { findScaleError, isCrashLooping, startLimitMs } from "./tracking.ts";
 
 /**
  * The only ready replica, if the others of its template are missing, starting or failing: its own
@@ -18,7 +18,8 @@ export function findLastOfDegraded(
 ): Replica | undefined {
   const { cluster: { nodes }, nowMs } = context;
   const [last, second] = pods.filter((pod) => pod.isReady && !isCrashLooping(pod, context));
-  if (record.isReplicated || record.wanted < 2 || nodes.length < 2) return undefined;
+  const wantsOne = record.wanted < 2 && !findScaleError(record, context);
+  if (record.isReplicated || wantsOne || nodes.length < 2) return undefined;
   if (last === undefined || second !== undefined) return undefined;
   const others = pods.filter((pod) => pod !== last);
   if (record.pin !== Pin.NONE && others.some(({ node }) => node === last.node)) return undefined;

@@ -4,8 +4,12 @@
 
 import {
   BUDGETS,
+  DEPLOYMENTS,
   type ListedVolume,
+  type PlacementObjects,
   readPlacementObjects,
+  REPLICA_SETS,
+  STATEFUL_SETS,
 } from "../../../adapters/kubernetes/cluster_objects.ts";
 import {
   type ListObjects,
@@ -14,14 +18,15 @@ import {
 } from "../../../adapters/kubernetes/collections.ts";
 import type { ListedPod } from "../../../adapters/kubernetes/listed_pod.ts";
 import type { KubernetesPod, Tree } from "../../../adapters/kubernetes/objects.ts";
-import type { Placement, PlacementPod } from "../../../adapters/kubernetes/placement_objects.ts";
-import { type Desired, readDesired } from "./desired_replicas.ts";
 
 /** A pod that runs until it is deleted, and that its controller then replaces. */
 export type Replica = ListedPod;
 
+/** What the controller of a workload asks for. */
+type Desired = Readonly<Record<"replicas" | "minReadyMs", number>>;
+
 /** A cluster at one moment. */
-export interface ClusterPods extends Placement {
+export interface ClusterPods extends PlacementObjects {
   /** By workload, without terminating pods. */
   readonly replicas: ReadonlyMap<string, readonly Replica[]>;
   /** The workloads that have a terminating pod, with the end of the last grace period. */
@@ -31,11 +36,18 @@ export interface ClusterPods extends Placement {
   readonly budgets: readonly Tree[];
   /** By workload, without those whose controller does not say. */
   readonly desired: ReadonlyMap<string, Desired>;
+  /** By workload, why its scale subresource could not be read. */
+  readonly scaleErrors?: ReadonlyMap<string, string>;
 }
 
-export async function readClusterPods(list: ListObjects): Promise<ClusterPods> {
+/** Reads a cluster; its pods only if they are not given. */
+export async function readClusterPods(
+  list: ListObjects,
+  given?: readonly ListedPod[],
+): Promise<ClusterPods> {
   const budgets = await readCollection(list, BUDGETS).catch(noneIfNotFound);
-  const { nodes, pods, volumes, terminating } = await readPlacementObjects(list);
+  const objects = await readPlacementObjects(list, given);
+  const { nodes, pods, volumes, listed } = objects;
   const desired = await readDesired(list, pods);
   const readyNodes = new Set(nodes.filter(({ isReady }) => isReady).map(({ name }) => name));
   const sharing = findSharedVolumeUsers(pods, volumes);
@@ -46,16 +58,44 @@ export async function readClusterPods(list: ListObjects): Promise<ClusterPods> {
     const isAsListed = minReadyMs === 0 && isReady === pod.isReady && sharesNode === pod.sharesNode;
     return isAsListed ? pod : { ...pod, minReadyMs, isReady, sharesNode };
   });
-  const deadlines = terminating.map(({ workload, deadlineMs }) => [workload, deadlineMs] as const);
+  const deadlines = listed.filter(({ isTerminating }) => isTerminating).map((
+    { workload, deletionMs },
+  ) => [workload, deletionMs] as const);
   return {
-    nodes,
-    pods,
+    ...objects,
     budgets,
     replicas: Map.groupBy(replicas, ({ workload }) => workload),
     terminating: new Map(deadlines.sort(([, left], [, right]) => left - right)),
     desired,
     tainted: new Set(nodes.filter(({ awaitsDrain }) => awaitsDrain).map(({ name }) => name)),
   };
+}
+
+/** Deployments, StatefulSets, and the ReplicaSets of any other owner, by workload. */
+async function readDesired(
+  list: ListObjects,
+  pods: readonly ListedPod[],
+): Promise<Map<string, Desired>> {
+  const desired = new Map<string, Desired>();
+  const hasOtherOwner = ({ owners, workload }: ListedPod): boolean =>
+    owners.includes("ReplicaSet") && !desired.has(workload);
+  for (const collection of [DEPLOYMENTS, STATEFUL_SETS, REPLICA_SETS]) {
+    // Most ReplicaSets belong to Deployments, and their list is long.
+    if (collection === REPLICA_SETS && !pods.some(hasOtherOwner)) continue;
+    const controllers = await readCollection(list, collection).catch(noneIfNotFound);
+    for (const own of controllers.filter(({ workload }) => !desired.has(workload))) {
+      const other = desired.get(own.workload);
+      desired.set(own.workload, other ? { ...own, replicas: own.replicas + other.replicas } : own);
+    }
+  }
+  return desired;
+}
+
+/** How many replicas a workload wants, or else has had. It is 0 until its controller answers. */
+export function countWanted(name: string, cluster: ClusterPods, known = 0): number {
+  const { desired, replicas, scaleErrors } = cluster;
+  const present = scaleErrors?.has(name) ? 0 : replicas.get(name)?.length ?? 0;
+  return desired.get(name)?.replicas ?? (known || present);
 }
 
 /** Whether a pod is a CSI controller, which detaches volumes. */
@@ -76,9 +116,9 @@ export function isStateless({ owners, claims, hasLocalData }: Replica): boolean 
 
 /** The scheduler would put their replacements on another node, which cannot attach the volume. */
 function findSharedVolumeUsers(
-  pods: readonly PlacementPod[],
+  pods: readonly ListedPod[],
   volumes: readonly ListedVolume[],
-): Set<PlacementPod> {
+): Set<ListedPod> {
   const uses = pods.filter(({ claims }) => claims.length > 0).flatMap((pod) =>
     pod.claims.map((claim) => ({ pod, claim: `${pod.namespace}/${claim}` }))
   );

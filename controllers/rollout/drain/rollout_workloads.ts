@@ -2,21 +2,15 @@
 
 /** Keeps the list of the workloads that a rollout protects. @module */
 
-import type { RolloutWorkloads, TrackedWorkload } from "../../../proto/gen/batuta/drain_pb.ts";
-import { byNeedForRoom, isExempt, takeBaseline } from "./baseline.ts";
-import type { RolloutContext } from "./facts.ts";
+import type { TrackedWorkload } from "../../../proto/gen/batuta/drain_pb.ts";
+import { isExempt, takeBaseline } from "./baseline.ts";
+import type { DrainFacts } from "./cluster_plan.ts";
+import type { DrainRequest, RolloutContext, RolloutNodes } from "./facts.ts";
 import { advanceFailure, withoutInterruptedDiagnosis } from "./failures.ts";
-import { countReady, isCrashLooping, trackWorkload } from "./tracking.ts";
+import { unpack } from "./stored_workloads.ts";
+import { countReady, isCrashLooping, isSettled, trackWorkload } from "./tracking.ts";
 
-/** The inputs, in addition to the cluster. */
-export interface WorkloadSources {
-  readonly stored: readonly RolloutWorkloads[];
-  /** The UIDs of the pods that the last pass has decided to evict. */
-  readonly evicting: readonly string[];
-  readonly exempt: readonly string[];
-  /** The nodes that are cordoned for a reboot. They count as room. */
-  readonly rebooting: ReadonlySet<string>;
-}
+const ATTEMPTS = ["patchAttempt", "upgradeAttempt", "drainAttempt"] as const;
 
 /** Whether both belong to the same rollout. */
 export function hasSameKeys(
@@ -26,17 +20,48 @@ export function hasSameKeys(
   return left.keys.join() === right.keys.join();
 }
 
-/** The present records by name. New and redeployed workloads are added once they are ready. */
+/** The nodes that a rollout drains now or later. It records only the workloads that they run. */
+export function listOwnNodes(
+  rollout: RolloutNodes,
+  requests: readonly DrainRequest[],
+): Set<string> {
+  const own = requests.filter((request) => hasSameKeys(request, rollout));
+  return new Set([...rollout.pending, ...own.map(({ node }) => node)]);
+}
+
+/** The stored records. A retry ends the failures, but keeps what was known before the first change. */
+export function readRecords(
+  { stored, attempts }: DrainFacts,
+  rollout: Pick<RolloutNodes, "keys">,
+): Map<string, TrackedWorkload> | undefined {
+  const own = stored?.rollouts.find((each) => hasSameKeys(each, rollout));
+  if (own === undefined) return undefined;
+  const records = unpack(own);
+  if (ATTEMPTS.every((key) => own[key] === attempts[key])) return records;
+  const cleared = { failure: undefined, wasRecreated: false, awaitedPod: "", testPod: "" };
+  for (const [name, record] of records) records.set(name, { ...record, ...cleared });
+  return records;
+}
+
+/**
+ * The present records by name. New and redeployed workloads are added once they are ready.
+ *
+ * @param rebooting The nodes that are cordoned for a reboot. They count as room.
+ */
 export function updateWorkloads(
-  { stored, evicting, exempt, rebooting }: WorkloadSources,
+  facts: DrainFacts,
+  rebooting: ReadonlySet<string>,
   context: RolloutContext,
 ): Map<string, TrackedWorkload> {
-  const { cluster } = context;
-  const records = new Map(listStored(stored, context).map((record) => [record.name, record]));
-  const unknown = [...cluster.replicas]
-    .filter(([name, pods]) =>
-      !pods.some(({ revision }) => revision === records.get(name)?.revision)
-    );
+  const { cluster, nowMs } = context;
+  const records = readRecords(facts, context) ?? inheritRecords(facts, context);
+  const own = listOwnNodes(context, facts.requests);
+  const unknown = [...cluster.replicas].filter(([name, pods]) => {
+    const known = records.get(name)?.revision;
+    return known === undefined
+      ? pods.some(({ node }) => own.has(node))
+      : !pods.some(({ revision }) => revision === known);
+  });
   const nodes = cluster.nodes.map((node) =>
     rebooting.has(node.name) ? { ...node, isReady: true, isUnschedulable: false } : node
   );
@@ -50,25 +75,19 @@ export function updateWorkloads(
       withReplicaCount(fresh, context);
     records.set(fresh.name, { ...fresh, pin, isReplicated, isSpread, expectedReady, wanted });
   }
-  const tracked = records.values().filter(({ name }) => !isExempt(name, exempt)).map(
-    (before): TrackedWorkload => {
-      const pods = cluster.replicas.get(before.name) ?? [];
-      const resumed = withoutInterruptedDiagnosis(
-        { record: before, pods },
-        evicting,
-        context.nowMs,
-      );
+  for (const [name, before] of records) {
+    const pods = cluster.replicas.get(name) ?? [];
+    if (isExempt(name, facts.exempt)) records.delete(name);
+    else if (!isSettled({ record: before, pods }, context)) {
+      const evicting = facts.stored?.evictions ?? [];
+      const resumed = withoutInterruptedDiagnosis({ record: before, pods }, evicting, nowMs);
       const record = trackWorkload({ record: resumed, pods }, context);
       const isDeleted = pods.length === 0 && record.expectedReady === 0;
-      return {
-        ...record,
-        failure: isDeleted ? undefined : advanceFailure({ record, pods }, context),
-      };
-    },
-  );
-  const podsOf = ({ name }: TrackedWorkload) => cluster.replicas.get(name) ?? [];
-  const ordered = [...tracked].sort((left, right) => byNeedForRoom(podsOf(left), podsOf(right)));
-  return new Map(ordered.map((record) => [record.name, record]));
+      const failure = isDeleted ? undefined : advanceFailure({ record, pods }, context);
+      records.set(name, { ...record, failure });
+    }
+  }
+  return records;
 }
 
 /** The patch of another machine may have broken a replica before this rollout's first drain. */
@@ -90,14 +109,12 @@ function withReplicaCount(
 }
 
 /** A second patch that joins an unfinished one must not take a replica that the first had to keep. */
-function listStored(
-  stored: readonly RolloutWorkloads[],
-  context: RolloutContext,
-): TrackedWorkload[] {
-  const own = stored.find((each) => hasSameKeys(each, context));
-  if (own !== undefined) return own.workloads;
-  const joined = stored.findLast(({ keys }) => keys.every((key) => context.keys.includes(key)));
-  return (joined?.workloads ?? [])
-    .filter(({ name }) => context.cluster.replicas.get(name)?.some(({ isReady }) => isReady))
-    .map((record) => ({ ...record, isVerified: false, testPod: "", failure: undefined }));
+function inheritRecords(facts: DrainFacts, context: RolloutContext): Map<string, TrackedWorkload> {
+  const joined = facts.stored?.rollouts.findLast(({ keys }) =>
+    keys.every((key) => context.keys.includes(key))
+  );
+  const running = [...joined && readRecords(facts, joined) || []]
+    .filter(([name]) => context.cluster.replicas.get(name)?.some(({ isReady }) => isReady));
+  const cleared = { isVerified: false, testPod: "", failure: undefined };
+  return new Map(running.map(([name, record]) => [name, { ...record, ...cleared }]));
 }

@@ -15,7 +15,7 @@ import {
 } from "../../safety/timers.ts";
 import { countNodes } from "./baseline.ts";
 import type { RolloutContext, Workload } from "./facts.ts";
-import type { Replica } from "./replicas.ts";
+import { countWanted, type Replica } from "./replicas.ts";
 
 /** The nodes' allocatable memory varies by less than this between two kernels. */
 const CAPACITY_TOLERANCE = 0.02;
@@ -34,11 +34,29 @@ export function trackWorkload(
   { record, pods }: Workload,
   context: RolloutContext,
 ): TrackedWorkload {
-  const wanted = context.cluster.desired.get(record.name)?.replicas ?? countExpected(record);
+  const wanted = countWanted(record.name, context.cluster, countExpected(record));
   return [trackReplicas, trackAwaitedPod, trackReplacements].reduce(
     (next, track) => ({ ...next, ...track({ record: next, pods }, context) }),
     { ...record, wanted },
   );
+}
+
+/** Whether a workload has all its replicas, and its record says all about them. Most are like this. */
+export function isSettled({ record, pods }: Workload, context: RolloutContext): boolean {
+  const { name, wanted, isVerified } = record;
+  return !record.failure && record.expectedReady === 0 && record.awaitedPod === "" &&
+    pods.length === wanted && countWanted(name, context.cluster, wanted) === wanted &&
+    record.isReplicated === wanted > 1 &&
+    record.isSpread === pods.some(({ node }) => node !== pods[0]?.node) &&
+    pods.every((pod) => works(pod, context) && (isVerified || !context.changed.has(pod.node)));
+}
+
+/** Why it is unknown how many replicas a workload wants; absent once its controller has answered. */
+export function findScaleError(
+  { name, wanted }: TrackedWorkload,
+  { cluster }: Pick<RolloutContext, "cluster">,
+): string | undefined {
+  return wanted === 0 ? cluster.scaleErrors?.get(name) : undefined;
 }
 
 /** How many pods a workload must have, unless its controller now asks for fewer. */
@@ -118,6 +136,8 @@ export function describeAwaited(workload: Workload, context: RolloutContext): st
   const { name } = workload.record;
   const pod = findAwaitedPod(workload, context);
   if (pod === undefined) {
+    const error = findScaleError(workload.record, context);
+    if (error) return `the wanted replicas of ${name} cannot be read (${error})`;
     if (workload.record.awaitedPod === TERMINATING) {
       return `an evicted pod of ${name} has not terminated`;
     }
@@ -184,7 +204,7 @@ function identifyAwaited(workload: Workload, context: RolloutContext): string {
   const { cluster, returning, nowMs } = context;
   const pod = findAwaitedPod(workload, context);
   if (pod === undefined) {
-    if (!lacksPods(workload)) return "";
+    if (!lacksPods(workload) && !findScaleError(workload.record, context)) return "";
     return cluster.terminating.has(workload.record.name) ? TERMINATING : MISSING;
   }
   const awaitsNode = pod.node === "" ? returning.size > 0 : returning.has(pod.node);

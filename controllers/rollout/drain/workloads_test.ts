@@ -4,6 +4,7 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import type { Tree } from "../../../adapters/kubernetes/objects.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { takeBaseline } from "./baseline.ts";
 import { findLastOfDegraded } from "./degraded.ts";
 import { readClusterPods } from "./replicas.ts";
@@ -150,6 +151,25 @@ Deno.test("a pod that was missing before the rollout counts if its controller wa
     strictEqual(await outcomeOf(rollout), "open ReplicaNotReady 1", owner);
     strictEqual(rollout.stop?.machine, "a", owner);
     strictEqual(await outcomeOf(start("reboot", web("b", { owner }))), "done 1", owner);
+  }
+});
+
+Deno.test("an only replica stays for as long as its scale cannot be read", async () => {
+  const outcomes = [
+    [web("bc", { owner: "scalable", fault: "quota" }), "open ReplicaNotReady 1"],
+    [web("c", { owner: "scalable" }), "done ReplicaNotReady 1"],
+    [web("c", { owner: "operator" }), "done ReplicaNotReady 1"],
+  ] as const;
+  for (const [app, outcome] of outcomes) {
+    const rollout = app.fault ? startDegraded("reboot", app) : start("reboot", app);
+    const { source } = rollout;
+    rollout.source = { ...source, find: () => Promise.reject(new CodedError("internal", "busy")) };
+    strictEqual(await outcomeOf(rollout, 0.5), "open 1");
+    strictEqual(await outcomeOf(rollout, 2), "open ReplicaNotReady 1");
+    match(rollout.stop?.reason ?? "", /shop\/web.*busy/);
+    ok(rollout.cluster.nodes.every(({ changedMs }) => !changedMs));
+    rollout.source = source;
+    strictEqual(await outcomeOf(rollout), outcome);
   }
 });
 
