@@ -2,6 +2,8 @@
 
 /** Prints benchmark results, and reads the resource usage of a process from Linux. @module */
 
+import { systemClock } from "../../lib/base/clock.ts";
+
 /** Kernel ticks of /proc/PID/stat; 100 a second on every Linux that Deno runs on. */
 const TICK_MS = 10;
 
@@ -40,6 +42,13 @@ export async function cpuMs(pid: number, of: "own" | "children" = "own"): Promis
     of === "own" ? 11 : 13,
   );
   return (Number(user) + Number(system)) * TICK_MS;
+}
+
+/** The share of one core that a process uses in the next `ms`. */
+export async function idleShare(pid: number, ms: number): Promise<number> {
+  const beforeMs = await cpuMs(pid);
+  await systemClock.sleep(ms);
+  return (await cpuMs(pid) - beforeMs) / ms;
 }
 
 /** Resident memory of a process in KiB. */
