@@ -12,7 +12,7 @@ import { listOutages } from "../support/applications/requests.ts";
 import { canRunRealNodes } from "../support/lab_server.ts";
 import { type RealCluster, startRealCluster, WORKERS } from "./cluster.ts";
 import { createPatch, nextVersion, runCommand } from "./commands.ts";
-import { NODE_FAULTS, PREDICTABLE, WRONG_ROUTES } from "./harmful_patches.ts";
+import { ALL_CPU_RESERVED, NODE_FAULTS, PREDICTABLE, WRONG_ROUTES } from "./harmful_patches.ts";
 import { readBoot, repeat, trackConfigs } from "./machines.ts";
 import { rule, sysctls } from "./patches.ts";
 import { explain, report, requireRequests, runSteps, type Step } from "./steps.ts";
@@ -127,6 +127,26 @@ const PORT_CLOSED_ON_PURPOSE: Step = {
   },
 };
 
+/**
+ * A kubelet that restarts without room may reject its pods, and the gate then rolls the patch back.
+ * If it keeps them, the drain rule must stop the patch, because no replica can start on a changed node.
+ */
+const NO_ROOM_ACCEPTED: Step = {
+  name: ALL_CPU_RESERVED.name,
+  async run(cluster, undo) {
+    undo.defer(() => withdraw(cluster, ALL_CPU_RESERVED));
+    const accepted = await expectRefusal(cluster, ALL_CPU_RESERVED, /insufficient cpu/);
+    const changed = undo.use(await trackConfigs(cluster));
+    const { hasSucceeded, output, timing } = await runCommand(cluster, accepted);
+    ok(!hasSucceeded, output);
+    console.log(output);
+    match(output, /acceptance\//);
+    await cluster.applications.untilWhole(["web"]);
+    expectNoOutage(cluster, `stopped at worker ${changed.count()} after ${timing}`);
+    ok(changed.count() < WORKERS.length, "every worker has lost its room");
+  },
+};
+
 function expectNoOutage(cluster: RealCluster, result: string): void {
   const requests = report(cluster, result);
   requireRequests(requests);
@@ -145,6 +165,7 @@ Deno.test({
       incompatibleUpgrade("kubernetes"),
       MISSING_CONFIG_MAP,
       PORT_CLOSED_ON_PURPOSE,
+      NO_ROOM_ACCEPTED,
       ...NODE_FAULTS.map(trialStep),
     ]);
   },

@@ -6,6 +6,7 @@ import { cpus } from "node:os";
 import { POD_SUBNET } from "../../lab/node/settings.ts";
 import { INGRESS_PORTS } from "../support/applications/manifests.ts";
 import { CONTROL_PLANE, WORKERS } from "./cluster.ts";
+import type { Patch } from "./commands.ts";
 import { DATABASE_HOSTS } from "./outside.ts";
 import {
   ANYWHERE,
@@ -118,17 +119,16 @@ export const WRONG_ROUTES: readonly Trial[] = [{
   reaches: "store",
 }];
 
+/** It leaves no room for any pod. */
+export const ALL_CPU_RESERVED: Patch = {
+  name: "all-cpu-reserved",
+  patch: kubelet(`extraConfig: {systemReserved: {cpu: "${cpus().length}"}}`),
+};
+
 /** Each harms a node in a way that another part of the health gate must find. */
 export const NODE_FAULTS: readonly Trial[] = [
   { name: "no-arp", patch: sysctls({ "net.ipv4.conf.all.arp_ignore": "8" }), failure: /./ },
   { name: "wrong-cluster-dns", patch: kubelet("clusterDNS: [10.96.0.53]"), failure: /./ },
-  // A kubelet does not always reject its running pods when it restarts without room for them, so
-  // only the plan can stop this patch.
-  {
-    name: "all-cpu-reserved",
-    patch: kubelet(`extraConfig: {systemReserved: {cpu: "${cpus().length}"}}`),
-    plan: /insufficient cpu/,
-  },
   // The Node is NotReady for a few seconds between two renewals of its Lease.
   {
     name: "long-lease",
