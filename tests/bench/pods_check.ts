@@ -54,7 +54,7 @@ export async function measureCheck(
   console.error(report);
   ok(
     signal === null &&
-      /PodDisruptionBudget blocks|WorkloadWithoutRoom|WorkloadGoesDown/.test(report),
+      /every workload keeps a ready pod|a drain evicts every ready pod/.test(report),
     `The check has not judged the pods within ${CHECK_MS} ms`,
   );
   const name = `${pods.toLocaleString("en")} pods`;
