@@ -46,7 +46,7 @@ import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kub
 import { type DrainFacts, type DrainPlan, planDrains } from "./cluster_plan.ts";
 import { gatherConfirmed } from "./confirmation.ts";
 import { evictPods, type Refusal } from "./evictions.ts";
-import { type DrainRequest, isInPlace, type RolloutNodes } from "./facts.ts";
+import { type DrainRequest, isInPlace, isWaiting, type RolloutNodes } from "./facts.ts";
 import { listRequests, readRolloutNodes, REQUEST_SOURCES } from "./requests.ts";
 import { hasSameKeys } from "./rollout_workloads.ts";
 import { isBlocked } from "./decision.ts";
@@ -131,10 +131,6 @@ export function withRefusals(
   return { ...spec, drains };
 }
 
-function isWaiting({ stage }: DrainRequest): boolean {
-  return stage !== "changing";
-}
-
 function nextPollMs({ spec, evictions }: DrainPlan, { cluster, requests }: Facts): number {
   if (spec.evictions.length > evictions.length) return 0;
   if (requests.every(({ stage }) => stage === "changing" || stage === "suspended")) {
@@ -148,58 +144,45 @@ function nextPollMs({ spec, evictions }: DrainPlan, { cluster, requests }: Facts
 }
 
 async function gatherFacts(
-  ports: ClusterDrainPorts,
-  primary: Resource<typeof Cluster>,
-  inputs: FactsOf<typeof INPUTS>,
+  { kubernetes, clock }: ClusterDrainPorts,
+  { metadata }: Resource<typeof Cluster>,
+  { current, maintenance, policy }: FactsOf<typeof INPUTS>,
   reader: Reader,
   signal: AbortSignal,
 ): Promise<Facts> {
-  const [{ kubernetes, clock }, { id }] = [ports, primary.metadata];
+  const [{ id }, stored, settings] = [metadata, current?.spec, settingsOf(metadata)];
+  const waits = waitsForReplicas(settings, policy);
   const before = await listRequests(id, reader, clock.nowMs());
   const target = before.some(isWaiting) ? await findKubernetesTarget(id, reader) : undefined;
-  const gather = (cluster: Facts["cluster"]) =>
-    addOtherFacts({ before, target, cluster }, clock, primary, inputs, reader);
+  const gather = async (cluster: Facts["cluster"]): Promise<Facts> => {
+    const all = cluster === undefined
+      ? before
+      : mergeRequests(before, await listRequests(id, reader, clock.nowMs()));
+    const requests = waits || all.some(isInPlace) ? all : [];
+    return {
+      stored,
+      requests,
+      target,
+      cluster,
+      rollouts: await listRollouts(id, requests.filter(isWaiting), stored, reader),
+      exempt: settings.exemptWorkloads,
+      waitsForReplicas: waits,
+      attempts: {
+        patchAttempt: maintenance?.spec.patchAttempt ?? 0,
+        drainAttempt: maintenance?.spec.drainAttempt ?? 0,
+        upgradeAttempt: settings.upgradeAttempt ?? "",
+      },
+      failedNodes: stored?.avoidedNodes.length ? await listFailedNodes(id, reader) : [],
+      isFixWaiting: cluster !== undefined && await isFixWaiting(id, reader),
+      nowMs: clock.nowMs(),
+    };
+  };
   if (target === undefined) {
     return await gather(before.some(isWaiting) ? "the cluster has no Kubernetes API" : undefined);
   }
   const list = listerOf(kubernetes, target, { signal });
   const find = (path: string) => kubernetes.find(target, path, { signal });
-  return await gatherConfirmed({ list, find, signal }, inputs.current?.spec, gather);
-}
-
-/** `before` has the requests from before the pods were read. */
-async function addOtherFacts(
-  { before, target, cluster }: Pick<Facts, "target" | "cluster"> & { before: DrainRequest[] },
-  clock: ClusterDrainPorts["clock"],
-  { metadata }: Resource<typeof Cluster>,
-  { current, maintenance, policy }: FactsOf<typeof INPUTS>,
-  reader: Reader,
-): Promise<Facts> {
-  const { id } = metadata;
-  const stored = current?.spec;
-  const settings = settingsOf(metadata);
-  const waits = waitsForReplicas(settings, policy);
-  const all = cluster === undefined
-    ? before
-    : mergeRequests(before, await listRequests(id, reader, clock.nowMs()));
-  const requests = waits || all.some(isInPlace) ? all : [];
-  return {
-    stored,
-    requests,
-    target,
-    cluster,
-    rollouts: await listRollouts(id, requests.filter(isWaiting), stored, reader),
-    exempt: settings.exemptWorkloads,
-    waitsForReplicas: waits,
-    attempts: {
-      patchAttempt: maintenance?.spec.patchAttempt ?? 0,
-      drainAttempt: maintenance?.spec.drainAttempt ?? 0,
-      upgradeAttempt: settings.upgradeAttempt ?? "",
-    },
-    failedNodes: stored?.avoidedNodes.length ? await listFailedNodes(id, reader) : [],
-    isFixWaiting: cluster !== undefined && await isFixWaiting(id, reader),
-    nowMs: clock.nowMs(),
-  };
+  return await gatherConfirmed({ list, find, signal }, stored, gather);
 }
 
 /**
@@ -210,14 +193,11 @@ function mergeRequests(
   before: readonly DrainRequest[],
   after: readonly DrainRequest[],
 ): DrainRequest[] {
-  const merged = new Map(
-    before.filter((each) => !isWaiting(each)).map((each) => [each.machine, each]),
-  );
-  const draining = new Set(
-    before.filter(({ stage }) => stage === "draining").map(({ machine }) => machine),
-  );
+  const earlier = new Map(before.map((request) => [request.machine, request]));
+  const merged = new Map(earlier.entries().filter(([, request]) => !isWaiting(request)));
   for (const request of after) {
-    const isNew = request.stage === "draining" && !draining.has(request.machine);
+    const isNew = request.stage === "draining" &&
+      earlier.get(request.machine)?.stage !== "draining";
     merged.set(request.machine, isNew ? { ...request, stage: "uncordoned" } : request);
   }
   return [...merged.values()].sort((left, right) => left.machine.localeCompare(right.machine));

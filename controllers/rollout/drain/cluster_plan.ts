@@ -24,9 +24,9 @@ import {
 } from "../../../proto/gen/batuta/drain_pb.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { TAINT_WAIT_MS, UNLISTED_PODS_MS } from "../../safety/timers.ts";
-import { type DrainRequest, isInPlace, type RolloutContext, type RolloutNodes } from "./facts.ts";
+import { type Drain, type DrainRequest, isInPlace, isWaiting, type RolloutNodes } from "./facts.ts";
 import { isRecreating, listAvoidedNodes } from "./failures.ts";
-import { type NodeFacts, planNode, withState } from "./node_plan.ts";
+import { planNode, withState } from "./node_plan.ts";
 import type { ClusterPods, Replica } from "./replicas.ts";
 import { hasSameKeys, readRecords, updateWorkloads } from "./rollout_workloads.ts";
 import { pack } from "./stored_workloads.ts";
@@ -86,7 +86,7 @@ export function planDrains(facts: DrainFacts): DrainPlan {
   };
   if (typeof cluster === "object") decideNodes(pass, cluster, facts);
   if (typeof cluster === "string") {
-    for (const entry of pass.entries.filter(isOpen)) {
+    for (const entry of pass.entries.filter(({ request }) => isWaiting(request))) {
       entry.drain = withRevocation(entry.drain, withoutPods(entry, cluster, facts), facts.nowMs);
     }
   }
@@ -130,12 +130,8 @@ function listSuspectNodes(rollout: RolloutNodes, tracked: readonly RolloutWorklo
     : [];
 }
 
-function isOpen({ request }: Entry): boolean {
-  return request.stage !== "changing";
-}
-
 function isDisrupted(entry: Entry): boolean {
-  return !isOpen(entry) || entry.drain.state === State.ALLOWED;
+  return !isWaiting(entry.request) || entry.drain.state === State.ALLOWED;
 }
 
 function withRevocation(before: NodeDrain, after: NodeDrain, nowMs: number): NodeDrain {
@@ -156,7 +152,7 @@ function needsTaint({ request, drain }: Entry): boolean {
 function listEntries({ requests, stored, nowMs }: DrainFacts): Entry[] {
   const drains = new Map(stored?.drains.map((drain) => [drain.machine, drain]));
   return requests.map((request): Entry => {
-    const { machine, id } = request;
+    const { machine, id, session } = request;
     const last = drains.get(machine);
     const drain = last?.request === id
       ? last
@@ -165,7 +161,7 @@ function listEntries({ requests, stored, nowMs }: DrainFacts): Entry[] {
       request,
       drain: request.stage === "changing"
         ? { ...withState(drain, State.WAITING), pods: [], hasListedPods: false }
-        : drain,
+        : { ...drain, session },
     };
   }).sort((left, right) =>
     Number(isDisrupted(right)) - Number(isDisrupted(left)) ||
@@ -184,13 +180,12 @@ function withoutTimers(records: Map<string, TrackedWorkload> | undefined): typeo
 
 /** If the API has not answered since before the rollout, the change may be its fix. */
 function withoutPods({ request, drain }: Entry, error: string, facts: DrainFacts): NodeDrain {
-  const hasBaseline = Boolean(readRecords(facts, request)?.size);
+  const hasBaseline = facts.stored?.rollouts.some((each) => hasSameKeys(each, request));
   const isLate = Math.abs(facts.nowMs - drain.sinceMs) >= UNLISTED_PODS_MS;
   const goesOn = isInPlace(request) && (!facts.waitsForReplicas || (isLate && !hasBaseline));
   const reason = DisruptionReason.DisruptionCallFailed(`the pods cannot be listed: ${error}`);
-  const own = { ...drain, session: request.session };
-  if (goesOn) return withState(own, State.ALLOWED, reason);
-  return drain.state === State.STOPPED ? own : withState(own, State.WAITING, reason);
+  if (goesOn) return withState(drain, State.ALLOWED, reason);
+  return drain.state === State.STOPPED ? drain : withState(drain, State.WAITING, reason);
 }
 
 function decideNodes(pass: Pass, cluster: ClusterPods, facts: DrainFacts): void {
@@ -201,18 +196,23 @@ function decideNodes(pass: Pass, cluster: ClusterPods, facts: DrainFacts): void 
   );
   const rebooting = nodesOf(entries.filter(({ request }) => request.kind === "reboot"))
     .intersection(cordoned);
-  for (const entry of entries.filter(isOpen)) {
+  for (const entry of entries.filter(({ request }) => isWaiting(request))) {
     const { request } = entry;
     const rollout = facts.rollouts.find((each) => hasSameKeys(each, request));
     if (rollout === undefined) throw new TypeError(`The drain of ${request.node} has no rollout`);
     const disrupted = entries.filter((other) =>
       other !== entry && (isDisrupted(other) || wasJustRevoked(other, facts.nowMs))
     );
-    const context: RolloutContext = {
+    const context: Drain = {
+      ...request,
       ...rollout,
+      ...placeAmong(entries, entry, rebooting),
+      stored: { ...entry.drain, stoppedBy: [] },
       cluster,
       disrupted: nodesOf(disrupted),
       returning: nodesOf(disrupted.filter((other) => other.request.kind !== "departure")),
+      waitsForReplicas: facts.waitsForReplicas,
+      reserve,
       nowMs: facts.nowMs,
     };
     const records = pass.records.getOrInsertComputed(
@@ -229,21 +229,12 @@ function decideNodes(pass: Pass, cluster: ClusterPods, facts: DrainFacts): void 
         // A pod that an earlier node is about to lose keeps no workload available.
         pods: pods.map((pod) => pass.evictions.has(pod) ? { ...pod, isReady: false } : pod),
       })).toArray().sort((left, right) => byNeedForRoom(left.pods, right.pods));
-    const plan = planNode({
-      ...placeAmong(entries, entry, rebooting),
-      request,
-      stored: { ...entry.drain, session: request.session, stoppedBy: [] },
-      workloads,
-      waitsForReplicas: facts.waitsForReplicas,
-      reserve,
-    }, context);
+    const plan = planNode(workloads, context);
     entry.drain = withRevocation(entry.drain, plan.drain, facts.nowMs);
     entry.needsRoom = plan.needsRoom === true;
     for (const record of plan.records ?? []) records.set(record.name, record);
     for (const pod of plan.evictions ?? []) pass.evictions.add(pod);
-    if (request.stage !== "suspended") {
-      recreateFailedPods(pass, [...records.values()], cordoned.has(request.node), context);
-    }
+    if (request.stage !== "suspended") recreateFailedPods(pass, [...records.values()], context);
   }
 }
 
@@ -255,7 +246,7 @@ function placeAmong(
   entries: readonly Entry[],
   entry: Entry,
   rebooting: ReadonlySet<string>,
-): Pick<NodeFacts, "otherReboots" | "mustDefer"> {
+): Pick<Drain, "expectsRoom" | "followsReboot" | "mustDefer"> {
   const earlier = entries.slice(0, entries.indexOf(entry));
   const reboots = (other: Entry): boolean => other !== entry && rebooting.has(other.request.node);
   // Also behind a stopped drain: this node's cordon would restart that drain, and both would loop.
@@ -263,25 +254,21 @@ function placeAmong(
   const mustDefer = staysDeferred || earlier.some(({ needsRoom }) => needsRoom);
   // An earlier reboot reserves room for its pods even before its node is cordoned.
   const isCordonedFirst = (other: Entry): boolean => {
-    const isWaitingReboot = other.request.kind === "reboot" && isOpen(other) &&
+    const isWaitingReboot = other.request.kind === "reboot" && isWaiting(other.request) &&
       other.drain.state === State.WAITING;
     const isHeldAlone = other.request.stage === "suspended" && entry.request.stage !== "suspended";
     return isWaitingReboot && !isHeldAlone;
   };
-  if (earlier.some(reboots) || earlier.some(isCordonedFirst)) {
-    return { otherReboots: "earlier", mustDefer };
-  }
-  return { otherReboots: entries.some(reboots) ? "later" : "none", mustDefer };
+  const followsReboot = earlier.some(reboots) || earlier.some(isCordonedFirst);
+  return { expectsRoom: followsReboot || entries.some(reboots), followsReboot, mustDefer };
 }
 
 /** Evicts the failed pods once the taints and the uncordon lead their replacements elsewhere. */
-function recreateFailedPods(
-  pass: Pass,
-  records: readonly TrackedWorkload[],
-  isCordoned: boolean,
-  context: RolloutContext,
-): void {
-  const { cluster, nowMs } = context;
+function recreateFailedPods(pass: Pass, records: readonly TrackedWorkload[], context: Drain): void {
+  const { node, cluster, nowMs } = context;
+  const isCordoned = cluster.nodes.some(({ name, isUnschedulable }) =>
+    name === node && isUnschedulable
+  );
   // A comparison and a relocation need opposite taints.
   const state = records.find(({ failure }) => isRecreating(failure))?.failure?.state;
   for (const { name, failure } of records) {

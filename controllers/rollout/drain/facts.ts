@@ -2,7 +2,8 @@
 
 /** The inputs of the drain rule. @module */
 
-import type { TrackedWorkload } from "../../../proto/gen/batuta/drain_pb.ts";
+import type { ReserveRoom } from "../../../adapters/kubernetes/room.ts";
+import type { NodeDrain, TrackedWorkload } from "../../../proto/gen/batuta/drain_pb.ts";
 import type { ClusterPods, Replica } from "./replicas.ts";
 
 /** A node that an operation wants to change or take down. */
@@ -53,6 +54,21 @@ export interface RolloutContext extends RolloutNodes {
   readonly nowMs: number;
 }
 
+/** The drain of one node, and its place among the others. */
+export interface Drain extends DrainRequest, RolloutContext {
+  /** The last decision. With ALLOWED the node may have lost its pods, so no other drain delays it. */
+  readonly stored: NodeDrain;
+  /** Other nodes are cordoned for a reboot, and will take pods again. */
+  readonly expectsRoom: boolean;
+  /** One of those goes first. */
+  readonly followsReboot: boolean;
+  /** An earlier drain needs the room of this node. */
+  readonly mustDefer: boolean;
+  /** Otherwise only a canary is drained, and never holds its change. */
+  readonly waitsForReplicas: boolean;
+  readonly reserve: ReserveRoom;
+}
+
 /** A workload with its present replicas. */
 export interface Workload {
   readonly record: TrackedWorkload;
@@ -62,4 +78,9 @@ export interface Workload {
 /** Whether the node's pods keep running through its change. */
 export function isInPlace({ kind }: Pick<DrainRequest, "kind">): boolean {
   return kind === "inPlace" || kind === "canary";
+}
+
+/** Whether a node waits for the drain rule's permission. */
+export function isWaiting({ stage }: DrainRequest): boolean {
+  return stage !== "changing";
 }

@@ -18,7 +18,7 @@ import {
   type TrackedWorkload,
 } from "../../../proto/gen/batuta/drain_pb.ts";
 import { REPLICA_START_MS, TAINT_WAIT_MS } from "../../safety/timers.ts";
-import { type DrainRequest, isInPlace, type RolloutContext, type Workload } from "./facts.ts";
+import { type Drain, isInPlace, type RolloutContext, type Workload } from "./facts.ts";
 import { isStateless, type Replica } from "./replicas.ts";
 import {
   describeAwaited,
@@ -49,11 +49,7 @@ export function listAvoidedNodes(
 }
 
 /** Begins the diagnosis of a workload that has stopped a drain. */
-export function diagnose(
-  workload: Workload,
-  request: DrainRequest,
-  context: RolloutContext,
-): TrackedWorkload {
+export function diagnose(workload: Workload, context: Drain): TrackedWorkload {
   const { record, pods } = workload;
   const pod = findAwaitedPod(workload, context);
   if (pod === undefined || record.failure !== undefined || !isOverdue(workload, context)) {
@@ -61,7 +57,7 @@ export function diagnose(
   }
   // After an outage of all replicas, one of them is always the last to recover.
   const followsOutage = record.outageMs > 0 && context.nowMs - record.outageMs < REPLICA_START_MS;
-  const state = followsOutage ? undefined : selectState(pod, workload, request, context);
+  const state = followsOutage ? undefined : selectState(pod, workload, context);
   if (state === undefined) return record;
   const { changed, nowMs } = context;
   const failsAlike = (other: Replica): boolean =>
@@ -86,22 +82,17 @@ export function diagnose(
 }
 
 /** Absent if no comparison is possible. The rollout then waits until the replica is ready. */
-function selectState(
-  pod: Replica,
-  { record, pods }: Workload,
-  request: DrainRequest,
-  context: RolloutContext,
-): State | undefined {
+function selectState(pod: Replica, { record, pods }: Workload, context: Drain): State | undefined {
   const { changed, pending } = context;
   const changedMs = changed.get(pod.node)?.sinceMs;
   if (changedMs !== undefined && pod.createdMs < changedMs) {
     // It may have been Pending until after the change.
     const hasRun = pod.hasRestarted || (pod.reason === "" && pod.runningSinceMs < changedMs);
-    const brokeWhileRunning = isInPlace(request) && hasRun && pod.readyChangedMs >= changedMs;
+    const brokeWhileRunning = isInPlace(context) && hasRun && pod.readyChangedMs >= changedMs;
     const hasTwin = pods.some((twin) => isControl(twin, pod.revision, context));
     return brokeWhileRunning && hasTwin ? State.CAUSED_BY_CHANGE : undefined;
   }
-  const isReplacement = record.expectedReady > 0 && (!isInPlace(request) || isStateless(pod));
+  const isReplacement = record.expectedReady > 0 && (!isInPlace(context) || isStateless(pod));
   if (!isReplacement || record.wasRecreated || pod.reason === "SchedulingGated") return undefined;
   // With nothing to undo, another eviction is only worth it to bring an only replica back.
   if (context.isPlainReboot && record.isReplicated) return undefined;

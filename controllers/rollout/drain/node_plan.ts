@@ -2,7 +2,6 @@
 
 /** Applies the drain rule to all workloads, for one node. @module */
 
-import type { ReserveRoom } from "../../../adapters/kubernetes/room.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import { labelsMatch } from "../../../lib/cosi/state/label_query.ts";
@@ -13,28 +12,14 @@ import {
   type TrackedWorkload,
 } from "../../../proto/gen/batuta/drain_pb.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
-import { CANARY_DRAIN_MS, TAINT_WAIT_MS } from "../../safety/timers.ts";
+import { TAINT_WAIT_MS } from "../../safety/timers.ts";
 import { withoutKind } from "./baseline.ts";
 import { describeRefusals, nameOf } from "./evictions.ts";
-import { type DrainRequest, isInPlace, type RolloutContext, type Workload } from "./facts.ts";
+import { type Drain, isInPlace, type Workload } from "./facts.ts";
 import { diagnose, isRecreating } from "./failures.ts";
 import type { Replica } from "./replicas.ts";
-import { decide, type Decision, type Drain } from "./rule.ts";
+import { decide, type Decision, isLateCanary } from "./rule.ts";
 import { countReady } from "./tracking.ts";
-
-/** One node, and its place among the other drains. */
-export interface NodeFacts {
-  readonly request: DrainRequest;
-  readonly stored: NodeDrain;
-  readonly workloads: readonly Workload[];
-  /** Whether other nodes are cordoned for a reboot, and whether one of them goes first. */
-  readonly otherReboots: "none" | "later" | "earlier";
-  /** An earlier drain needs the room of this node. */
-  readonly mustDefer: boolean;
-  /** Otherwise only a canary is drained, and never holds its change. */
-  readonly waitsForReplicas: boolean;
-  readonly reserve: ReserveRoom;
-}
 
 /** The next step of one node. */
 export interface NodePlan {
@@ -49,27 +34,12 @@ type Decided = Decision & { readonly workload: Workload };
 
 const { ChangeBreaksWorkload, ReplicaNotReady, WaitingForReplicas } = DisruptionReason;
 
-export function planNode(facts: NodeFacts, context: RolloutContext): NodePlan {
-  const { request, workloads, otherReboots, reserve } = facts;
-  const stored = withListedPods(facts, context);
-  const drain: Drain = {
-    ...request,
-    listed: new Set(stored.pods),
-    refused: new Set(stored.refusals.map(({ pod }) => pod)),
-    isLateCanary: request.kind === "canary" &&
-      Math.abs(context.nowMs - stored.sinceMs) >= CANARY_DRAIN_MS,
-    expectsRoom: otherReboots !== "none",
-    wasAllowed: stored.state === State.ALLOWED,
-    reserve,
-  };
-  const decisions = workloads.map((workload): Decided => ({
-    ...decide(workload, drain, context),
-    workload,
-  }));
-  const plan = planStop(decisions, { ...facts, stored }, context) ??
-    planProgress(decisions, { ...facts, stored }, context);
-  const givesUp = !facts.waitsForReplicas &&
-    (drain.isLateCanary || plan.drain.state === State.STOPPED);
+export function planNode(workloads: readonly Workload[], facts: Drain): NodePlan {
+  const drain = { ...facts, stored: withListedPods(facts) };
+  const decisions = workloads.map((workload) => ({ ...decide(workload, drain), workload }));
+  const plan = planStop(decisions, drain) ?? planProgress(decisions, drain);
+  const givesUp = !drain.waitsForReplicas &&
+    (isLateCanary(drain) || plan.drain.state === State.STOPPED);
   return givesUp ? { drain: { ...plan.drain, state: State.ALLOWED } } : plan;
 }
 
@@ -79,28 +49,24 @@ export function withState(drain: NodeDrain, state: State, reason?: Reason): Node
 }
 
 /** The list is final once the node takes no more pods, so that no pod is evicted in a loop. */
-function withListedPods({ request, stored }: NodeFacts, { cluster }: RolloutContext): NodeDrain {
-  const { node, stage, podSelector } = request;
+function withListedPods(facts: Drain): NodeDrain {
+  const { node, stage, podSelector, stored, cluster } = facts;
   const isClosed = stage === "draining" && stored.state !== State.STOPPED &&
-    (!isInPlace(request) || stored.avoidedSinceMs > 0);
+    (!isInPlace(facts) || stored.avoidedSinceMs > 0);
   if (isClosed && stored.hasListedPods) return stored;
   const queries = podSelector === undefined ? [] : [parseSelector(podSelector)];
   const pods = cluster.pods.filter((pod) => pod.node === node && labelsMatch(queries, pod.labels));
   return { ...stored, pods: pods.map(({ uid }) => uid), hasListedPods: isClosed };
 }
 
-function planStop(
-  decisions: readonly Decided[],
-  { request, stored }: NodeFacts,
-  context: RolloutContext,
-): NodePlan | undefined {
+function planStop(decisions: readonly Decided[], facts: Drain): NodePlan | undefined {
   const stops = decisions.flatMap((each) =>
     each.kind === "stop" || each.kind === "blame" ? each : []
   );
   const first = stops.find(({ kind }) => kind === "blame") ?? stops[0];
   if (first === undefined) return undefined;
   const records = stops.map(({ workload }) =>
-    request.stage === "suspended" ? workload.record : diagnose(workload, request, context)
+    facts.stage === "suspended" ? workload.record : diagnose(workload, facts)
   );
   // Until the new pod has failed or started, the first one may only have been slow.
   const hold = records.every(({ failure }) => isRecreating(failure))
@@ -109,21 +75,17 @@ function planStop(
   const reason = first.kind === "blame" ? ChangeBreaksWorkload(first.message) : hold;
   const stoppedBy = records.map(({ name }) => withoutKind(name));
   return {
-    drain: { ...withState(stored, State.STOPPED, reason), stoppedBy, avoidedSinceMs: 0 },
+    drain: { ...withState(facts.stored, State.STOPPED, reason), stoppedBy, avoidedSinceMs: 0 },
     records,
   };
 }
 
-function planProgress(
-  decisions: readonly Decided[],
-  facts: NodeFacts,
-  context: RolloutContext,
-): NodePlan {
-  const { request, stored, otherReboots, mustDefer } = facts;
+function planProgress(decisions: readonly Decided[], facts: Drain): NodePlan {
+  const { kind, stage, stored, followsReboot, mustDefer, nowMs } = facts;
   const waits = decisions.flatMap((each) => "message" in each ? each : []);
   const forRoom = waits.find(({ kind }) => kind === "waitForRoom");
   const needsRoom = forRoom !== undefined;
-  if (request.kind === "reboot" && (mustDefer || (needsRoom && otherReboots === "earlier"))) {
+  if (kind === "reboot" && (mustDefer || (needsRoom && followsReboot))) {
     const reason = WaitingForReplicas("the cluster has no room to drain this node beside another");
     return { drain: withState(stored, State.DEFERRED, reason), needsRoom };
   }
@@ -132,7 +94,7 @@ function planProgress(
   const moves = decisions.flatMap((each) => each.kind === "evict" ? each : []);
   if (moves.length === 0) {
     // A node that still takes pods may get a replica after this decision.
-    const isAllowed = waiting === undefined && request.stage === "draining";
+    const isAllowed = waiting === undefined && stage === "draining";
     return {
       drain: withState(stored, isAllowed ? State.ALLOWED : State.WAITING, waiting),
       needsRoom,
@@ -141,28 +103,19 @@ function planProgress(
   const evictions = moves.flatMap(({ pods }) => pods);
   const drain = {
     ...withState(stored, State.WAITING, waiting ?? describeEvictions(evictions, stored)),
-    avoidedSinceMs: isInPlace(request) ? stored.avoidedSinceMs || context.nowMs : 0,
+    avoidedSinceMs: isInPlace(facts) ? stored.avoidedSinceMs || nowMs : 0,
   };
-  if (!mayEvict(drain, request, context)) return { drain, needsRoom };
-  return {
-    drain,
-    needsRoom,
-    evictions,
-    records: moves.map(({ workload, pods }) =>
-      expectReplacements(workload, pods, request, context)
-    ),
-  };
+  if (!mayEvict(drain, facts)) return { drain, needsRoom };
+  const records = moves.map(({ workload, pods }) => expectReplacements(workload, pods, facts));
+  return { drain, needsRoom, evictions, records };
 }
 
 /** Without a cordon, only the taints lead a replacement away from this node and to a changed one. */
-function mayEvict(
-  drain: NodeDrain,
-  request: DrainRequest,
-  { cluster: { tainted }, changed, nowMs }: RolloutContext,
-): boolean {
+function mayEvict(drain: NodeDrain, facts: Drain): boolean {
+  const { node, cluster: { tainted }, changed, nowMs } = facts;
   if (!drain.hasListedPods) return false;
-  if (!isInPlace(request)) return true;
-  const hasTaints = tainted.has(request.node) && tainted.isDisjointFrom(changed);
+  if (!isInPlace(facts)) return true;
+  const hasTaints = tainted.has(node) && tainted.isDisjointFrom(changed);
   return hasTaints || Math.abs(nowMs - drain.avoidedSinceMs) >= TAINT_WAIT_MS;
 }
 
@@ -178,14 +131,13 @@ function describeEvictions(pods: readonly Replica[], { refusals }: NodeDrain): R
 function expectReplacements(
   { record, pods }: Workload,
   evicted: readonly Replica[],
-  { kind }: DrainRequest,
-  context: RolloutContext,
+  facts: Drain,
 ): TrackedWorkload {
   return {
     ...record,
-    expectedReady: countReady(pods, context),
+    expectedReady: countReady(pods, facts),
     awaitedPod: "",
-    hasLeftCanary: record.hasLeftCanary || kind === "canary",
-    testPod: kind === "inPlace" ? evicted[0]?.uid ?? "" : record.testPod,
+    hasLeftCanary: record.hasLeftCanary || facts.kind === "canary",
+    testPod: facts.kind === "inPlace" ? evicted[0]?.uid ?? "" : record.testPod,
   };
 }

@@ -148,73 +148,49 @@ export async function readRolloutNodes(
   keys: readonly string[],
   reader: Reader,
 ): Promise<RolloutNodes> {
-  const all = await listMachineRecords(cluster, reader);
-  const machines = all
-    .map((each) => ({
-      ...each,
-      records: each.records.filter(({ change }) => keys.includes(keyOfChange(change))),
-    }))
-    .filter(({ records }) => records.length === keys.length);
-  const isPending = (record: MachineRollout): boolean =>
-    isUnfinished(record) && !record.isSkipped && !RUNNING.includes(record.phase);
-  const pending = machines.filter(({ records }) => records.some(isPending));
-  const queuedMs = Math.min(...pending.map(({ records }) => instantMs(records[0]?.queued)));
-  const isOfPatch = pending.some(({ records }) => records.some(isPatch));
-  const siblings = isOfPatch ? listPatchedSince(queuedMs, all, machines) : [];
-  const changed = [...machines, ...siblings].flatMap(({ machine, node, records }) => {
+  const machines = [];
+  const labels = { [LABEL_CLUSTER]: cluster };
+  for (const { metadata: { id }, spec } of await reader.list(MachineRolloutStatus, { labels })) {
+    const node = (await reader.find(ClusterMachineIdentity, id))?.spec.nodename;
+    const all = spec.rollouts.filter(({ isSuperseded }) => !isSuperseded);
+    const own = all.filter(({ change }) => keys.includes(keyOfChange(change)));
+    if (node) machines.push({ machine: id, node, all, own: own.length === keys.length ? own : [] });
+  }
+  const pending = machines.filter(({ own }) => own.some(isPending));
+  const queuedMs = Math.min(...pending.map(({ own }) => instantMs(own[0]?.queued)));
+  // One change often comes as a patch for each machine or set, so those nodes are not unchanged.
+  const isOfPatch = pending.some(({ own }) => own.some(isPatch));
+  const isSibling = (record: MachineRollout): boolean =>
+    isOfPatch && isPatch(record) && instantMs(record.received) >= queuedMs;
+  const changed = machines.flatMap(({ machine, node, all, own }) => {
+    const records = own.length > 0 ? own : all.filter(isSibling);
     const running = records.filter(({ phase }) => RUNNING.includes(phase));
     const sinceMs = Math.max(...running.map(({ received }) => instantMs(received)));
     // All reboots have one key.
-    const isEarlierReboot = running.some((record) => operationOf(record) === "reboot") &&
-      sinceMs < queuedMs;
+    const isEarlierReboot = running.some(isReboot) && sinceMs < queuedMs;
     return running.length === 0 || records.some(isPending) || isEarlierReboot
       ? []
       : [[node, { machine, sinceMs }] as const];
   });
   return {
     keys,
-    isRolledBack: machines.some(({ records }) => records.some(isRolledBack)),
-    isPlainReboot: machines.some(({ records }) =>
-      records.every((record) => operationOf(record) === "reboot")
-    ),
+    isRolledBack: machines.some(({ own }) => own.some(isRolledBack)),
+    isPlainReboot: machines.some(({ own }) => own.length > 0 && own.every(isReboot)),
     changed: new Map(changed),
     pending: new Set(pending.map(({ node }) => node)),
   };
 }
 
-/** The current rollouts of a machine that has a node. */
-interface MachineRecords {
-  readonly machine: string;
-  readonly node: string;
-  readonly records: readonly MachineRollout[];
-}
-
-async function listMachineRecords(cluster: string, reader: Reader): Promise<MachineRecords[]> {
-  const machines: MachineRecords[] = [];
-  const labels = { [LABEL_CLUSTER]: cluster };
-  for (const { metadata: { id }, spec } of await reader.list(MachineRolloutStatus, { labels })) {
-    const node = (await reader.find(ClusterMachineIdentity, id))?.spec.nodename;
-    const records = spec.rollouts.filter(({ isSuperseded }) => !isSuperseded);
-    if (node) machines.push({ machine: id, node, records });
-  }
-  return machines;
+function isPending(record: MachineRollout): boolean {
+  return isUnfinished(record) && !record.isSkipped && !RUNNING.includes(record.phase);
 }
 
 function isPatch({ change }: MachineRollout): boolean {
   return change?.kind === Kind.PATCH;
 }
 
-/** One change often comes as a patch for each machine or set, so those nodes are not unchanged. */
-function listPatchedSince(
-  sinceMs: number,
-  all: readonly MachineRecords[],
-  excluded: readonly MachineRecords[],
-): MachineRecords[] {
-  const ids = new Set(excluded.map(({ machine }) => machine));
-  const isRecent = (record: MachineRollout): boolean =>
-    isPatch(record) && instantMs(record.received) >= sinceMs;
-  return all.filter(({ machine }) => !ids.has(machine))
-    .map((each) => ({ ...each, records: each.records.filter(isRecent) }));
+function isReboot(record: MachineRollout): boolean {
+  return operationOf(record) === "reboot";
 }
 
 async function ofInPlaceChange(

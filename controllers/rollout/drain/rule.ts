@@ -12,31 +12,16 @@
  * @module
  */
 
-import type { ReserveRoom } from "../../../adapters/kubernetes/room.ts";
 import {
+  NodeDrain_State as State,
   ReplicaFailure_State as FailureState,
   TrackedWorkload_Pin as Pin,
 } from "../../../proto/gen/batuta/drain_pb.ts";
-import { NETWORK_PROOF_MS } from "../../safety/timers.ts";
+import { CANARY_DRAIN_MS, NETWORK_PROOF_MS } from "../../safety/timers.ts";
 import { findLastOfDegraded } from "./degraded.ts";
-import { type DrainRequest, isInPlace, type RolloutContext, type Workload } from "./facts.ts";
+import { type Drain, isInPlace, type Workload } from "./facts.ts";
 import { isStateless, type Replica } from "./replicas.ts";
 import { countReady, describeAwaited, findAwaitedPod, hasLostRoom, isOverdue } from "./tracking.ts";
-
-/** The drain of one node. */
-export interface Drain extends Pick<DrainRequest, "node" | "kind" | "changesNetwork"> {
-  /** The UIDs of the pods that may be evicted. */
-  readonly listed: ReadonlySet<string>;
-  /** The UIDs of those whose last eviction was refused. */
-  readonly refused: ReadonlySet<string>;
-  /** It is a canary that has used up the time for the moves that the rule does not require. */
-  readonly isLateCanary: boolean;
-  /** Other nodes are cordoned for a reboot, and will take pods again. */
-  readonly expectsRoom: boolean;
-  /** The node may have lost its remaining pods already, so no other drain delays it. */
-  readonly wasAllowed: boolean;
-  readonly reserve: ReserveRoom;
-}
 
 /** The answer for one workload. */
 export type Decision =
@@ -46,19 +31,24 @@ export type Decision =
 
 const ALLOW: Decision = { kind: "allow" };
 
-export function decide(workload: Workload, drain: Drain, context: RolloutContext): Decision {
+export function decide(workload: Workload, drain: Drain): Decision {
   return stopForFailure(workload) ??
-    awaitReplacements(workload, drain, context) ??
-    awaitSecondReplica(workload, drain, context) ??
-    moveReplicas(workload, drain, context) ??
-    awaitLateFailure(workload, drain, context) ??
-    keepLastReplica(workload, drain, context);
+    awaitReplacements(workload, drain) ??
+    awaitSecondReplica(workload, drain) ??
+    moveReplicas(workload, drain) ??
+    awaitLateFailure(workload, drain) ??
+    keepLastReplica(workload, drain);
 }
 
 /** Whether a drain of this kind moves a pod before its node changes, if there is room. */
 export function isMovable(pod: Replica, { record }: Workload, drain: Pick<Drain, "kind">): boolean {
   if (record.pin !== Pin.NONE && record.pin !== Pin.NO_ROOM) return false;
   return !isInPlace(drain) || (record.isReplicated && !record.hasStrictBudget && isStateless(pod));
+}
+
+/** Whether a canary has used up the time for the moves that the rule does not require. */
+export function isLateCanary({ kind, stored, nowMs }: Drain): boolean {
+  return kind === "canary" && Math.abs(nowMs - stored.sinceMs) >= CANARY_DRAIN_MS;
 }
 
 function stopForFailure({ record: { failure } }: Workload): Decision | undefined {
@@ -69,93 +59,80 @@ function stopForFailure({ record: { failure } }: Workload): Decision | undefined
   };
 }
 
-function awaitReplacements(
-  workload: Workload,
-  drain: Drain,
-  context: RolloutContext,
-): Decision | undefined {
-  if (workload.record.expectedReady === 0 || drain.wasAllowed) return undefined;
-  const pod = findAwaitedPod(workload, context);
+function awaitReplacements(workload: Workload, drain: Drain): Decision | undefined {
+  if (workload.record.expectedReady === 0 || drain.stored.state === State.ALLOWED) return undefined;
+  const pod = findAwaitedPod(workload, drain);
   // In a full cluster, the replacement starts when this node is back.
-  if (pod?.isUnschedulable && !drain.expectsRoom && !hasLostRoom(workload, context)) {
+  if (pod?.isUnschedulable && !drain.expectsRoom && !hasLostRoom(workload, drain)) {
     return undefined;
   }
   // The change may be the fix for pods that start on no node.
-  if (drain.isLateCanary && context.changed.size === 0) return undefined;
-  return awaitReplica(workload, drain, context);
+  if (isLateCanary(drain) && drain.changed.size === 0) return undefined;
+  return awaitReplica(workload, drain);
 }
 
 /** The rollout stops before its first node, unless that node's reboot may repair the other replica. */
-function awaitSecondReplica(
-  workload: Workload,
-  drain: Drain,
-  context: RolloutContext,
-): Decision | undefined {
-  if (isInPlace(drain) || drain.wasAllowed) return undefined;
+function awaitSecondReplica(workload: Workload, drain: Drain): Decision | undefined {
+  if (isInPlace(drain) || drain.stored.state === State.ALLOWED) return undefined;
   const { record, pods } = workload;
   // A second replica that has only just become ready may yet turn out to be a standby.
   const isSafe = ({ isReady, node }: Replica): boolean =>
-    isReady && node !== drain.node && !context.disrupted.has(node);
+    isReady && node !== drain.node && !drain.disrupted.has(node);
   const isAtStake = pods.some(({ node }) => node === drain.node) && !pods.some(isSafe);
-  if (!record.isReplicated && countReady(pods, context) > 1 && isAtStake) {
+  if (!record.isReplicated && countReady(pods, drain) > 1 && isAtStake) {
     return {
       kind: "wait",
       message: `the second replica of ${record.name} has only just become ready`,
     };
   }
-  const last = findLastOfDegraded(workload, context);
+  const last = findLastOfDegraded(workload, drain);
   if (last === undefined) return undefined;
-  const comesLater = context.changed.size === 0 && context.pending.has(last.node) &&
+  const comesLater = drain.changed.size === 0 && drain.pending.has(last.node) &&
     !pods.some(({ node }) => node === drain.node);
   if (last.node !== drain.node && !comesLater) return undefined;
   return {
-    kind: isOverdue(workload, context) ? "stop" : "wait",
-    message: `${describeAwaited(workload, context)}, and ${last.node} has the last ready replica`,
+    kind: isOverdue(workload, drain) ? "stop" : "wait",
+    message: `${describeAwaited(workload, drain)}, and ${last.node} has the last ready replica`,
   };
 }
 
-function awaitReplica(workload: Workload, drain: Drain, context: RolloutContext): Decision {
-  const message = describeAwaited(workload, context);
-  if (drain.expectsRoom && findAwaitedPod(workload, context)?.isUnschedulable) {
+function awaitReplica(workload: Workload, drain: Drain): Decision {
+  const message = describeAwaited(workload, drain);
+  if (drain.expectsRoom && findAwaitedPod(workload, drain)?.isUnschedulable) {
     return { kind: "waitForRoom", message };
   }
-  return { kind: isOverdue(workload, context) ? "stop" : "wait", message };
+  return { kind: isOverdue(workload, drain) ? "stop" : "wait", message };
 }
 
-function moveReplicas(
-  workload: Workload,
-  drain: Drain,
-  context: RolloutContext,
-): Decision | undefined {
+function moveReplicas(workload: Workload, drain: Drain): Decision | undefined {
   const { record } = workload;
   if (record.expectedReady > 0) return undefined;
-  const spare = listSpareReplicas(workload, drain, context);
-  const wanted = isInPlace(drain) ? selectInPlaceMoves(spare, workload, drain, context) : spare;
+  const spare = listSpareReplicas(workload, drain);
+  const wanted = isInPlace(drain) ? selectInPlaceMoves(spare, workload, drain) : spare;
   const pods = wanted.filter(drain.reserve);
   if (pods.length > 0) return { kind: "evict", pods };
 
   const [stranded] = wanted;
   if (stranded === undefined || record.pin !== Pin.NONE) return undefined;
-  const isLast = hasLastReplica(workload, drain, context);
+  const isLast = hasLastReplica(workload, drain);
   if (isInPlace(drain) && !isLast) return undefined;
   const message =
     `no other node has room for pod ${stranded.namespace}/${stranded.name} of ${record.name}`;
   if (drain.expectsRoom) return { kind: "waitForRoom", message };
-  if (hasLostRoom(workload, context)) {
+  if (hasLostRoom(workload, drain)) {
     return { kind: "stop", message: `${message}, although one had before the change` };
   }
   if (!isLast || record.isSpread) return undefined;
   // The plan has not named this workload, and only before the first change is that decided again.
-  return context.changed.size > 0 ? { kind: "stop", message } : ALLOW;
+  return drain.changed.size > 0 ? { kind: "stop", message } : ALLOW;
 }
 
 /** Open connections and caches can hide from a readiness probe that the network has failed. */
-function awaitLateFailure(
-  { record, pods }: Workload,
-  drain: Drain,
-  { changed, nowMs }: RolloutContext,
-): Decision | undefined {
-  if (!drain.changesNetwork || drain.wasAllowed || !record.isReplicated) return undefined;
+function awaitLateFailure({ record, pods }: Workload, drain: Drain): Decision | undefined {
+  const { changed, nowMs } = drain;
+  if (!drain.changesNetwork || drain.stored.state === State.ALLOWED || !record.isReplicated) {
+    return undefined;
+  }
   const probed = pods.filter(({ isReady, detectionMs }) => isReady && detectionMs > 0);
   const unchanged = probed.filter(({ node }) => !changed.has(node));
   const agesMs = probed.flatMap(({ node, createdMs }) => {
@@ -171,31 +148,27 @@ function awaitLateFailure(
     : undefined;
 }
 
-function keepLastReplica(workload: Workload, drain: Drain, context: RolloutContext): Decision {
-  if (!hasLastReplica(workload, drain, context)) return ALLOW;
+function keepLastReplica(workload: Workload, drain: Drain): Decision {
+  if (!hasLastReplica(workload, drain)) return ALLOW;
   const { record, pods } = workload;
   const cannotMove = record.pin !== Pin.NONE || listMovable(workload, drain).length === 0;
   if (cannotMove && !record.isSpread) return ALLOW;
   // No node returns that would take the other replica, as when all workers are removed.
   const staysPending = drain.kind === "departure" && !drain.expectsRoom &&
-    findAwaitedPod(workload, context)?.isUnschedulable;
-  if (staysPending && isOverdue(workload, context)) return ALLOW;
+    findAwaitedPod(workload, drain)?.isUnschedulable;
+  if (staysPending && isOverdue(workload, drain)) return ALLOW;
   const twin = pods.find(({ isReady, node }) =>
-    isReady && node !== drain.node && context.disrupted.has(node)
+    isReady && node !== drain.node && drain.disrupted.has(node)
   );
-  return twin === undefined ? awaitReplica(workload, drain, context) : {
+  return twin === undefined ? awaitReplica(workload, drain) : {
     kind: "wait",
     message: `the other ready replica of ${record.name} is on ${twin.node}, which goes first`,
   };
 }
 
 /** Whether the node has the replica that the first rule keeps. */
-function hasLastReplica(
-  { record, pods }: Workload,
-  { node }: Drain,
-  context: RolloutContext,
-): boolean {
-  const { changed, pending, disrupted } = context;
+function hasLastReplica({ record, pods }: Workload, drain: Drain): boolean {
+  const { node, changed, pending, disrupted } = drain;
   const needsUnchangedNode = pending.has(node) && !record.isVerified;
   const isAtStake = (pod: Replica): boolean =>
     pod.node === node && (pod.isReady || needsUnchangedNode);
@@ -208,38 +181,33 @@ function hasLastReplica(
 
 function listMovable(workload: Workload, drain: Drain): Replica[] {
   return workload.pods.filter((pod) =>
-    drain.listed.has(pod.uid) && isMovable(pod, workload, drain)
+    drain.stored.pods.includes(pod.uid) && isMovable(pod, workload, drain)
   );
 }
 
 /** The movable pods of the node, without the replica that must stay. */
-function listSpareReplicas(workload: Workload, drain: Drain, context: RolloutContext): Replica[] {
+function listSpareReplicas(workload: Workload, drain: Drain): Replica[] {
   const movable = listMovable(workload, drain);
-  if (!hasLastReplica(workload, drain, context)) return movable;
+  if (!hasLastReplica(workload, drain)) return movable;
   const ready = workload.pods.filter(({ node, isReady }) => node === drain.node && isReady);
   const kept = ready.find((pod) => !movable.includes(pod)) ?? ready[0];
   return kept === undefined ? [] : movable.filter((pod) => pod !== kept);
 }
 
 /** Most changes are harmless, so a change without a reboot evicts few pods. */
-function selectInPlaceMoves(
-  spare: readonly Replica[],
-  workload: Workload,
-  drain: Drain,
-  context: RolloutContext,
-): Replica[] {
-  const { record, pods } = workload;
+function selectInPlaceMoves(spare: Replica[], { record, pods }: Workload, drain: Drain): Replica[] {
   const ready = pods.filter(({ isReady }) => isReady);
   if (ready.length < 2) return [];
   if (ready.every(({ node }) => node === drain.node)) {
     return spare.filter(({ isReady }) => isReady).slice(0, 1);
   }
 
-  if (ready.length < pods.length || spare.some(({ uid }) => drain.refused.has(uid))) return [];
-  if (drain.kind === "canary") return drain.isLateCanary ? [] : [...spare];
+  const isRefused = drain.stored.refusals.some(({ pod }) => spare.some(({ uid }) => uid === pod));
+  if (ready.length < pods.length || isRefused) return [];
+  if (drain.kind === "canary") return isLateCanary(drain) ? [] : spare;
   // An empty canary proves nothing about the workloads that have left it, so one replica goes back.
   const isUntested = record.hasLeftCanary && !record.isVerified &&
-    !pods.some(({ node }) => context.changed.has(node));
+    !pods.some(({ node }) => drain.changed.has(node));
   return isUntested
     ? spare.filter(({ uid }) => ["", uid].includes(record.testPod)).slice(0, 1)
     : [];
