@@ -1006,7 +1006,7 @@ export interface Schemas {
   "batuta.RolloutSpec": { id: string; change?: Schemas["batuta.RolloutChange"]; cause?: Schemas["batuta.RolloutCause"]; outcome: "PROGRESSING" | "FAILED" | "ROLLED_BACK" | "SUCCEEDED" | "PARTIAL" | "SUPERSEDED"; started?: string; ended?: string; machines: Schemas["batuta.RolloutSpec.Machine"][] };
   "batuta.RolloutSpec.Machine": { id: string; phase: "QUEUED" | "APPLYING" | "VERIFYING" | "PASSED" | "UNCHANGED" | "REJECTED" | "FAILED" | "DEGRADED" | "ROLLING_BACK" | "ROLLED_BACK"; hasReceived: boolean };
   "batuta.RolloutWatchSpec": { machines: Schemas["batuta.WatchedMachine"][]; failure?: Schemas["batuta.LateFailure"]; failures: Schemas["batuta.LateFailure"][] };
-  "batuta.RolloutWorkloads": { keys: string[]; workloads: Schemas["batuta.TrackedWorkload"][]; patchAttempt: number; upgradeAttempt: string; drainAttempt: number };
+  "batuta.RolloutWorkloads": { keys: string[]; workloads: Schemas["batuta.TrackedWorkload"][]; packedWorkloads: string; patchAttempt: number; upgradeAttempt: string; drainAttempt: number };
   "batuta.RunRequest": { scale?: Schemas["batuta.ScaleOperation"]; upgrade?: Schemas["batuta.UpgradeOperation"]; revert?: Schemas["batuta.RevertOperation"]; rollout?: Schemas["batuta.RolloutOperation"]; dryRun: boolean; fingerprint: string; acceptRisks: string[]; now: boolean };
   "batuta.ScaleOperation": { cluster: string; set: string; controlPlanes?: number; workers?: number; selector: string; add: string[]; remove: string[]; move: string[]; createSet: boolean; machineClass: string; takeAll: boolean; autoscaleBy?: number };
   "batuta.SchedulingBaseline": { taints: string[]; selectedLabels: string[]; labels: Record<string, string>; allocatable: Record<string, number>; takenMs: number };
