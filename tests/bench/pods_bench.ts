@@ -33,11 +33,11 @@ import {
 } from "./rollout_site.ts";
 
 /** A baseline whose drains take longer gives only its memory and its longest block, in ms. */
-const ROLLOUT_MS = { current: 10 * 60_000, baseline: 2 * 60_000 };
+const ROLLOUT_MS = { current: 10 * 60_000, baseline: 75_000 };
 const MAX_COMPARED_PODS = 30_000;
 
 /** V8 shrinks an idle heap after about 40 s. */
-const [SETTLE_MS, IDLE_MS] = [sized(35_000, 0), sized(15_000, 1_000)];
+const [SETTLE_MS, IDLE_MS] = [sized(25_000, 0), sized(15_000, 1_000)];
 
 const IS_DRAINED = goal(MachineDisruption, ({ step }) => step === Step.READY);
 
