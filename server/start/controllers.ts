@@ -149,7 +149,7 @@ export function startControllers(
   kubernetes: KubernetesAccess,
   { gitSources, changes, book, apiUrl }: WritePath & { readonly apiUrl: string },
   clock: Clock = context.clock,
-): Pick<Runtime, "isIdle" | "isWaitingForCpu" | "progressOf" | "stop" | "waits"> {
+): Pick<Runtime, "isIdle" | "isWaitingForCpu" | "progressOf" | "resynced" | "stop" | "waits"> {
   const { log, telemetry, cleanup, registry, fail } = context;
   const balancers = startBalancers(context, state, { tunnel, afterTunnel }, kubernetes, clock);
   const controllers = controllerCatalogue({

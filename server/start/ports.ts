@@ -137,7 +137,7 @@ export async function serveApi(
   state: StateCore,
   { logs, tunnel, sessions, answers, talos: machines }: MachineChannel,
   { planes, proxy: kubernetes, audit }: Gateway,
-  runtime: Pick<Runtime, "isIdle" | "progressOf" | "waits">,
+  runtime: Pick<Runtime, "isIdle" | "progressOf" | "resynced" | "waits">,
   { service, history, book, factory, changeSets, gitSources, policy, yamlSpecOf }: WritePath,
 ): Promise<Pick<SignInApis, "adminLink">> {
   const { config, log, decompressor } = context;

@@ -7,6 +7,7 @@
  * @module
  */
 
+import type { Runtime } from "../../lib/cosi/engine/runtime.ts";
 import { CodedError } from "../../lib/base/errors.ts";
 import { parseMachineId } from "../../lib/base/ids.ts";
 import { refOf } from "../../lib/cosi/resource.ts";
@@ -49,6 +50,7 @@ import { machineFinder } from "./fleet/row.ts";
 
 export interface ViewOptions
   extends SessionOptions, ResourceSource, LogSource, UsageSource, ProgressSource {
+  readonly runtime: ProgressSource["runtime"] & Pick<Runtime, "resynced">;
   readonly fleet: Fleet;
   readonly doctor: DoctorSource;
   readonly announcements: Announcements;
@@ -123,6 +125,7 @@ async function diagnoseFor(options: ViewOptions, caller: Caller) {
   const { authorizer, state, doctor, clock } = options;
   const visible = createFilteredView(authorizer, state, caller);
   const { diagnose } = await import("./doctor/diagnose.ts");
+  await options.runtime.resynced;
   return await diagnose({
     ...doctor,
     state: visible,
@@ -165,6 +168,11 @@ function weightOf(what: SubscribeRequest["what"]): number {
   return 1 + (bytes >> 16);
 }
 
+/** A server that has just started knows no waits yet, which is not the same as having none. */
+function afterResync({ runtime }: ViewOptions, feed: Feed): Feed {
+  return () => runtime.resynced.then(feed);
+}
+
 function feedOf(
   options: ViewOptions,
   what: SubscribeRequest["what"],
@@ -176,9 +184,9 @@ function feedOf(
     case "resources":
       return resourceFeed(options, what.value, subscription);
     case "explain":
-      return explanationFeed(options, what.value, subscription);
+      return afterResync(options, explanationFeed(options, what.value, subscription));
     case "problems":
-      return problemsFeed(options, subscription);
+      return afterResync(options, problemsFeed(options, subscription));
     case "progress":
       return progressFeed(
         options,

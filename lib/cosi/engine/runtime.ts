@@ -74,6 +74,8 @@ export interface ItemProgress {
 export interface Runtime extends AsyncDisposable {
   /** Resolves when all watches are established and all items are queued. */
   readonly ready: Promise<void>;
+  /** Resolves when the initial resync has published its waits. Until then, none is known. */
+  readonly resynced: Promise<void>;
   /** The wait reason of every item that has not reached its desired state. */
   readonly waits: WaitRegistry;
   /** Whether no item is queued or being reconciled. Scheduled retries do not count. */
@@ -101,6 +103,8 @@ interface Run {
 }
 
 const STOP_MS = 3_000;
+/** A busy server may never be without a backlog. */
+const FIRST_RESYNC_MS = 20_000;
 const RESYNC_MS = 600_000;
 /** Larger controllers are resynced in batches of this size, so that a large state can be idle. */
 const RESYNC_ITEMS = 500;
@@ -121,7 +125,9 @@ export function startRuntime(options: RuntimeOptions): Runtime {
   }
   for (const each of options.reconcilers ?? []) runs.push(new ReconcilerRun(each, shared));
   const { ready, watching } = startWatches(runs, shared);
-  if (options.startup) postponeResync(controllers, options.startup, ready, shared);
+  const postponed = options.startup
+    ? postponeResync(controllers, options.startup, ready, shared)
+    : ready;
   const resync = async (): Promise<void> => {
     await Promise.all(runs.map((run) => run.resync()));
   };
@@ -139,6 +145,7 @@ export function startRuntime(options: RuntimeOptions): Runtime {
   );
   return {
     ready,
+    resynced: whenResynced(controllers, postponed, shared),
     waits: shared.waits,
     get isIdle() {
       return runs.every((run) => run.isIdle);
@@ -184,15 +191,33 @@ function postponeResync(
   { isBusy, maxMs, restored }: StartupOptions,
   ready: Promise<void>,
   { timers }: RunShared,
-): void {
+): Promise<void> {
   let isReady = false;
   void ready.then(() => isReady = true);
   for (const run of runs) run.postponeResync(true, restored);
+  const { promise, resolve } = Promise.withResolvers<void>();
   whenStartupEnds(
     { isBusy: () => !isReady || isBusy() || runs.some((run) => run.hasBacklog), maxMs },
     timers,
-    () => runs.forEach((run) => run.postponeResync(false)),
+    () => {
+      for (const run of runs) run.postponeResync(false);
+      resolve();
+    },
   );
+  return promise;
+}
+
+/** The polls that find no backlog take longer than the publisher delays a wait. */
+function whenResynced(
+  runs: readonly ControllerRun[],
+  started: Promise<void>,
+  { timers, signal }: RunShared,
+): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  signal.addEventListener("abort", () => resolve(), { once: true });
+  const options = { isBusy: () => runs.some((run) => run.hasBacklog), maxMs: FIRST_RESYNC_MS };
+  void started.then(() => signal.aborted || whenStartupEnds(options, timers, resolve));
+  return promise;
 }
 
 /** Opens one watch for each kind, and starts each controller when its watches are established. */

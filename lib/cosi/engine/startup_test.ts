@@ -101,3 +101,18 @@ Deno.test("a stopped runtime does not start its postponed resync", async () => {
   await fixture.runtime.stop();
   deepStrictEqual(await fixture.seenWithin(MAX_MS), []);
 });
+
+Deno.test("a runtime counts as resynced only after its postponed resync, or when it stops", async () => {
+  for (const end of ["resync", "stop"]) {
+    await using fixture = await startFixture();
+    let isResynced = false;
+    void fixture.runtime.resynced.then(() => isResynced = true);
+    await fixture.seenWithin(1_000);
+    strictEqual(isResynced, false);
+    if (end === "stop") await fixture.runtime.stop();
+    fixture.outside.isBusy = false;
+    await fixture.seenWithin(1_000);
+    await fixture.seenWithin(1_000);
+    strictEqual(isResynced, true, end);
+  }
+});
