@@ -91,7 +91,8 @@ export async function completeControlPlane(situation: Situation): Promise<Remedy
 export function freeEtcdSpace({ reader, cluster }: Situation): Remedy[] {
   const { databases = [], alarms = [] } = peekResource(reader, EtcdDatabaseStatus, cluster)?.spec ??
     {};
-  const { results = [] } = peekResource(reader, EtcdDefragmentationStatus, cluster)?.spec ?? {};
+  const { results = [], run } = peekResource(reader, EtcdDefragmentationStatus, cluster)?.spec ??
+    {};
   const defragment = commandRemedy(
     "Compact and defragment etcd.",
     ["cluster", "defragment", cluster, ...alarms.length > 0 ? ["--now"] : []],
@@ -102,7 +103,11 @@ export function freeEtcdSpace({ reader, cluster }: Situation): Remedy[] {
     "raiseEtcdQuota",
     { loss: "availability", loses: "each control plane in turn, for one reboot" },
   );
-  return staysFull(results, databases) ? [raiseQuota] : [defragment, raiseQuota];
+  if (staysFull(results, databases)) return [raiseQuota];
+  // The same command again would change nothing.
+  if (!run?.now || run.reason === "") return [defragment, raiseQuota];
+  const description = `Clear what the requested defragmentation waits for: ${run.reason}.`;
+  return [manualRemedy(description, "manual", NO_LOSS), raiseQuota];
 }
 
 /** The alarm outlives its member, so after the removal it names no machine. */

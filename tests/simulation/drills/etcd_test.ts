@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // Drills in which etcd has lost its quorum or is full.
 
+import { doesNotMatch, match } from "node:assert/strict";
+import { startFixture } from "../world/fixture.ts";
 import { drill } from "./drill.ts";
 
 const MANUAL_DEFRAGMENTATION = { risks: { automaticDefragmentation: false } };
@@ -56,3 +58,14 @@ drill("full etcd: it waits for a removal, which waits for a health check Job", a
   await fixture.remove("spare-1");
   await fixture.wait(3);
 }, MANUAL_DEFRAGMENTATION);
+
+Deno.test("full etcd: a defragmentation that waits is not advised again", async () => {
+  await using fixture = await startFixture({ workers: 1, spares: 0, ...MANUAL_DEFRAGMENTATION });
+  fixture.kill("cp-2");
+  fixture.fillEtcd();
+  await fixture.wait(3);
+  const explain = async () => (await fixture.run(["explain", "one"])).output;
+  match(await explain(), /defragment one --now/);
+  await fixture.run(["cluster", "defragment", "one", "--now"]);
+  doesNotMatch(await explain(), /defragment one --now/);
+});
