@@ -303,7 +303,8 @@ export async function carryOut(site: Site, reading: Reading<string>): Promise<bo
   const before = countActs();
   // Before an undo or a retry, the user rules out the other cause that the message names.
   if (name.startsWith("rollout") && problem.reason.includes("health check")) fixJob(site);
-  if (name.startsWith("rollout") && problem.reason.includes("configmap")) fixWorkload(site);
+  const namesConfigMap = /configmap|CreateContainerConfigError/.test(problem.reason);
+  if (name.startsWith("rollout") && namesConfigMap) fixWorkload(site);
   await step?.(site, { ...reading, machines: machines.map((id) => world.machine(id)) });
   return countActs() > before;
 }
