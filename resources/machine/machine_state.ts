@@ -89,6 +89,8 @@ export interface MachineCondition {
 export const BOOT_TIMEOUT_MS = 15 * 60_000;
 /** A running machine is briefly not ready whenever a service restarts. */
 const NOT_READY_GRACE_MS = 2 * 60_000;
+/** Once Talos answers, a machine that has worked before starts its services within this time. */
+const START_GRACE_MS = 5 * 60_000;
 /** How long a machine that reports its boot may take to count as connected. */
 const CONNECT_GRACE_MS = 10_000;
 const ENDS_IN_REBOOT = new Set([
@@ -299,7 +301,9 @@ function memberCondition(
   const cause = (spec.stage === Stage.CONFIGURING ? waiting : undefined) ??
     (isDiagnosed ? diagnosis : reported);
   const hasRun = spec.stage === Stage.RUNNING && ANNOTATION_WAS_READY in annotations;
-  const untilMs = sinceMs + (hasRun ? NOT_READY_GRACE_MS : BOOT_TIMEOUT_MS);
+  const isRestart = isDiagnosed && ANNOTATION_WAS_READY in annotations && !activity?.work;
+  const untilMs = sinceMs +
+    (hasRun ? NOT_READY_GRACE_MS : isRestart ? START_GRACE_MS : BOOT_TIMEOUT_MS);
   const needsYou = { state: MachineState.NEEDS_YOU, sinceMs, isDiagnosed, isDown: hasRun };
   if (isDiagnosed && cause.severity === "actionRequired") return { ...needsYou, cause };
   if (nowMs >= untilMs) {

@@ -57,6 +57,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     UpgradeWaitsForOtherOperation WaitingForRestoreCheck`,
   actionRequired: `
     MembersNotReadopted InstallationNotConfirmed EtcdNotFoundAfterRestore
+    MachineKeepsRestarting ConnectionUnstable
     NodePressure TalosDiagnostic VolumeFailed BootWaitsForService VarFillingUp
     EtcdPeerAddressChanged TalosVersionDiffers ControlPlaneOnDHCP InstallImagePinned
     PatchFailedBefore PatchRolledBack RollbackProposed RollbackDidNotHeal PatchSuspected MachineSetOversized

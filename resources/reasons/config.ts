@@ -86,10 +86,7 @@ export const ConfigReason = defineReasons({
     description:
       "A cluster machine booted into maintenance mode, so its disk was wiped or replaced.",
     remedies: [
-      {
-        description: "Remove the boot media, and boot the machine from its disk.",
-        action: "bootFromDisk",
-      },
+      Fitted.bootFromDisk,
       Fitted.replaceMachines,
       Fitted.continueReplacement,
     ],

@@ -4,7 +4,10 @@
 
 import { defineReasons } from "../../lib/base/reason.ts";
 import { Fitted } from "./fitted_remedies.ts";
-import { FREE_DISK } from "./advice.ts";
+import { FREE_DISK, otherwise } from "./advice.ts";
+
+/** A machine that is not ready is a symptom of these problems, and has no remedies of its own. */
+const IF_DOWN = [Fitted.undoSuspects, Fitted.repairMachines] as const;
 
 /** Reasons that only inform. No controller waits for them, so they never hold their own fix back. */
 export const LastingReason = defineReasons({
@@ -13,7 +16,7 @@ export const LastingReason = defineReasons({
     message: (condition: string) => `the Node has ${condition}`,
     description: "The Node lacks disk space, memory, process IDs or a pod network. It takes no " +
       "new pods, and the kubelet may evict running ones.",
-    remedies: [{ ...Fitted.relieveNode, command: "kubectl describe node <name>" }],
+    remedies: [{ ...Fitted.relieveNode, command: "kubectl describe node <name>" }, ...IF_DOWN],
   },
   TalosDiagnostic: {
     severity: "actionRequired",
@@ -32,7 +35,7 @@ export const LastingReason = defineReasons({
       description:
         "Check the disk, or correct the volume's disk selector or keys in its config patch.",
       command: "batuta ctl machine logs <machine>",
-    }],
+    }, ...IF_DOWN],
   },
   BootWaitsForService: {
     severity: "actionRequired",
@@ -54,7 +57,7 @@ export const LastingReason = defineReasons({
     remedies: [FREE_DISK, {
       description: "Give the machine a larger disk, or replace it with one that has more space.",
       loss: { loss: "disk", loses: "the local volumes of a replaced machine" },
-    }],
+    }, ...IF_DOWN],
   },
   EtcdPeerAddressChanged: {
     severity: "actionRequired",
@@ -67,13 +70,39 @@ export const LastingReason = defineReasons({
     severity: "actionRequired",
     message: (running: string, desired: string) =>
       `the machine runs Talos ${running}, not the cluster's ${desired}`,
-    description: "The machine was adopted with another version, or a config patch has set " +
-      "machine.install.image. The server does not upgrade such a machine by itself.",
-    remedies: [{
-      description:
+    description: "The machine was adopted with another version, another tool has upgraded it, or " +
+      "a config patch has set machine.install.image. The server does not upgrade it by itself.",
+    remedies: [
+      Fitted.alignVersions,
+      otherwise(
         "Remove machine.install.image from the config patches, if one has it, and upgrade " +
-        "the machine with `batuta ctl cluster upgrade CLUSTER --retry`.",
-      command: "batuta ctl patch list --cluster <cluster>",
+          "the machine with `ctl cluster upgrade --retry`.",
+        "batuta ctl patch list --cluster <cluster>",
+      ),
+    ],
+  },
+  MachineKeepsRestarting: {
+    severity: "actionRequired",
+    message: "the machine keeps restarting without shutting down",
+    description: "The machine has booted three times within an hour, and Talos has announced " +
+      "none of these reboots. The problem ends when it has stayed up for 10 to 30 minutes.",
+    remedies: [{
+      description: "Repair the machine's hardware or its power: the power supply, the memory or " +
+        "the cooling. The BMC's event log says which. If the kernel log ends with a panic, fix that.",
+      command: "batuta ctl machine logs <machine>",
+      action: "fixHardware",
+    }, Fitted.replaceUnstable],
+  },
+  ConnectionUnstable: {
+    severity: "actionRequired",
+    message: "the machine keeps losing its connection to the server",
+    description: "The machine's tunnel has failed and returned three times within an hour, " +
+      "without a reboot. The problem ends when it has stayed up for 10 to 30 minutes.",
+    remedies: [{
+      description: "Repair the network between the machine and the server: check the cable, the " +
+        "switch port and the uplink, and look for a second host with the same address.",
+      command: "batuta ctl machine logs <machine>",
+      action: "restoreNetwork",
     }],
   },
 });

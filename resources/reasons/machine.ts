@@ -69,11 +69,11 @@ export const MachineReason = defineReasons({
   MachineUnhealthy: {
     severity: "actionRequired",
     message: (detail: string) => detail,
-    description: "A machine has not become ready within 15 minutes, or was ready and has not " +
-      "been ready for 2 minutes. `ctl explain` and the web interface report this code.",
+    description:
+      "A machine has not become ready within 15 minutes, or within 5 after an unplanned " +
+      "boot, or was ready and has not been ready for 2 minutes. `ctl explain` and the web interface report this code.",
     remedies: [
       Fitted.undoSuspects,
-      Fitted.fixKubelets,
       Fitted.repairMachines,
       Fitted.continueReplacement,
       FIX_COMPONENT,

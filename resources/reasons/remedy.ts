@@ -29,6 +29,7 @@ export type ManualStep =
   | "fixWorkload"
   | "fixHealthCheck"
   | "fixEtcd"
+  | "fixHardware"
   | "fixHook"
   | "fixRegistry"
   | "raiseEtcdQuota"

@@ -4,7 +4,7 @@
 
 import { defineReasons } from "../../lib/base/reason.ts";
 import { Fitted } from "./fitted_remedies.ts";
-import { FIX_HEALTH_CHECK, MAY_FAIL_AGAIN, otherwise, run } from "./advice.ts";
+import { FIX_HEALTH_CHECK, otherwise } from "./advice.ts";
 
 /** Reasons of Talos upgrades. */
 export const UpgradeReason = defineReasons({
@@ -94,11 +94,7 @@ export const UpgradeReason = defineReasons({
       "did not pass the health gate. Batuta does not retry automatically.",
     remedies: [
       Fitted.undoSuspects,
-      run(
-        "Try the upgrade again, if the failure had another cause.",
-        "batuta ctl rollout resume <cluster>/talos",
-        MAY_FAIL_AGAIN,
-      ),
+      Fitted.retryUpgrade,
       Fitted.repairMachines,
     ],
   },

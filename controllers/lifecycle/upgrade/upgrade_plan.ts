@@ -175,9 +175,10 @@ function observeImage(record: MachineUpgradeSpec, facts: UpgradeFacts): Changes 
       ...isSameImage(record.target, wanted) ? {} : { imageRisks: [] },
     }
     : {};
-  if (seen === undefined || live?.stage !== Stage.MACHINE_STAGE_RUNNING || !facts.isConfigured) {
-    return aim;
-  }
+  // The version of another tool may never finish its boot.
+  const hasBooted = live?.stage === Stage.MACHINE_STAGE_RUNNING ||
+    isRetried && record.externalVersion !== "" && isUp(facts);
+  if (seen === undefined || !hasBooted || !facts.isConfigured) return aim;
   const installed = identify(seen, record.installed ?? facts.first, wanted);
   if (isSameImage(installed, wanted)) {
     const recovered = { failure: "", log: [], unhealthyImage: undefined };

@@ -11,6 +11,7 @@
  */
 
 import type { Reason } from "../../../lib/base/reason.ts";
+import { oneLine } from "../../../lib/base/words.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { lookup, one, quiet } from "../../../lib/cosi/inputs.ts";
 import { instantMs, type SpecOf } from "../../../lib/cosi/resource.ts";
@@ -26,7 +27,12 @@ import { MachineDiagnosis } from "../../../resources/machine/machine_diagnosis.t
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { normalize } from "../../../talos/config/convert/normalize.ts";
 import { parseDocuments } from "../../../talos/config/documents.ts";
-import { describeFindings, type Evidence, type Finding } from "../../safety/evidence/checks.ts";
+import {
+  describeFindings,
+  type Evidence,
+  type Finding,
+  MAX_MESSAGE_LENGTH,
+} from "../../safety/evidence/checks.ts";
 import {
   HEALTH_SOURCES,
   type HealthPorts,
@@ -34,10 +40,11 @@ import {
   observe,
   WATCHED_MS,
 } from "./gate.ts";
+import { findCause, lacksNetwork } from "./failure_cause.ts";
 import { flannelPortOf } from "../../safety/config_risk/fields.ts";
 import { CNI_WORKLOADS } from "../../safety/risk/cni.ts";
 import { TARGET } from "../../shared/talos_target.ts";
-import { type LogPorts, readExcerpt } from "../../safety/evidence/component_log.ts";
+import { type LogPorts, orNothing, readExcerpt } from "../../safety/evidence/component_log.ts";
 import { componentOfCheck } from "../../safety/evidence/crash_loops.ts";
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 
@@ -59,12 +66,6 @@ export function dueInMs(
   const delayMs = DELAYS_MS[stage];
   if (unreadySince === undefined || delayMs === undefined) return undefined;
   return Math.min(delayMs, Math.max(0, instantMs(unreadySince) + delayMs - nowMs));
-}
-
-/** Whether the node's only fault is that its kubelet finds no network plugin. */
-function lacksNetwork({ node }: Evidence, findings: readonly Finding[]): boolean {
-  return findings.every(({ check }) => check === "node") && typeof node === "object" &&
-    node.reason.includes("NetworkPluginNotReady");
 }
 
 /** The cause. A CNI that is starting has a pod on the node, and so is not missing. */
@@ -137,18 +138,26 @@ export function machineDiagnosisController(ports: HealthPorts & LogPorts): Contr
       if (!reason || !target || typeof components === "string") {
         return { found: undefined, retryAfterMs };
       }
-      const { code, message } = reason;
-      if (current?.spec.message === message && current.spec.errorLine !== "") {
-        return { found: current.spec, retryAfterMs };
-      }
       const component = componentOfCheck(findings.find((each) => !each.isInconclusive)?.check);
-      const { etcd } = evidence;
-      const lacksEtcdLeader = component === "etcd" && typeof etcd === "object" &&
-        etcd.leader === 0n;
+      // A service that has not started has no log. Talos says what it waits for.
+      const services = spec.stage === Stage.BOOTING && component !== ""
+        ? await orNothing(
+          ports.talos.readComponents(target, false, { signal, withPendingServices: true }),
+          signal,
+        )
+        : undefined;
+      const event = services?.pendingServices?.find(({ id }) => id === component)?.message ?? "";
+      const { code, message } = reason;
       const { staticPods: pods, nodename: node } = components;
       const failing = { component, findings, pods, node, hasExited: false };
-      const excerpt = await readExcerpt(ports, target, failing, signal);
-      return { found: { code, message, component, lacksEtcdLeader, ...excerpt }, retryAfterMs };
+      const isKnown = current?.spec.message === message && current.spec.log.length > 0 &&
+        current.spec.errorLine !== "";
+      const { log = [], errorLine = "" } =
+        (isKnown ? current.spec : await readExcerpt(ports, target, failing, signal)) ?? {};
+      const cause = findCause(evidence, findings, { component, log, event });
+      const wait = oneLine(ports.redactLogLine(id, event)).slice(0, MAX_MESSAGE_LENGTH);
+      const found = { code, message, component, cause, log, errorLine: errorLine || wait };
+      return { found, retryAfterMs };
     },
     plan: ({ metadata: { id, labels } }, { found, retryAfterMs }) => ({
       kind: "write",

@@ -27,15 +27,18 @@ import type { Identified, ReaderOf } from "../../../lib/cosi/inputs.ts";
 import type { Resource, SpecOf } from "../../../lib/cosi/resource.ts";
 import { formatIp } from "../../../lib/lang/ip.ts";
 import { MachineUpgradeSpec_Standing as Upgrade } from "../../../proto/gen/batuta/upgrade_pb.ts";
+import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import {
   ClusterMachine,
   ClusterMachineIdentity,
+  ClusterMachineStatus,
 } from "../../../resources/cluster/cluster_machine.ts";
 import { EtcdRoster } from "../../../resources/cluster/control_plane.ts";
 import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import {
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
+  LABEL_CONNECTED,
   LABEL_MACHINE,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
@@ -52,18 +55,32 @@ import { volumeErrorOf } from "../../../resources/talos_cache/volume_error.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import { localId } from "../../machines/inventory/inventory.ts";
 import { LIVE_STATUS } from "../../shared/live_status.ts";
-import { TARGET } from "../../shared/talos_target.ts";
+import { BOOT, TARGET } from "../../shared/talos_target.ts";
 import { waitsForServices } from "../evidence/machine_faults.ts";
+import { type Outages, trackOutages } from "./outages.ts";
 import { planProblems, type ProblemFacts } from "./problem_plan.ts";
 
 /** The end of a boot is watched. The call is repeated only for a new text, or after a failure. */
 const SERVICES_MS = { known: 5 * 60_000, unknown: 15_000 };
 const CALL_MS = 5_000;
 
+const ENDS_BOOT: ReadonlySet<Stage | undefined> = new Set([
+  undefined,
+  Stage.UNKNOWN,
+  Stage.CONFIGURING,
+  Stage.INSTALLING,
+  Stage.UPGRADING,
+  Stage.REBOOTING,
+  Stage.SHUTTING_DOWN,
+  Stage.DESTROYING,
+]);
+
 const INPUTS = {
   current: quiet(one(MachineProblems)),
   live: LIVE_STATUS,
   target: quiet(TARGET),
+  boot: BOOT,
+  member: narrowed(ClusterMachineStatus, (spec) => ENDS_BOOT.has(spec?.stage)),
   identity: one(ClusterMachineIdentity),
   nodes: unread(
     partitioned(KubernetesStatus, LABEL_CLUSTER, (spec) => ({ shared: pressed(spec), own: [] })),
@@ -86,6 +103,8 @@ export function machineProblemsController(
     readonly clock: Pick<Clock, "nowMs">;
   },
 ): Controller {
+  // After a restart of the server the count begins again.
+  const histories = new Map<string, Outages>();
   return defineController({
     name: "incident.MachineProblemsController",
     primary: ClusterMachine,
@@ -96,19 +115,29 @@ export function machineProblemsController(
     // A boot changes the services many times.
     debounceMs: 1_000,
     gather: async (machine, reader, { inputs, signal }) => {
-      const { live, target } = inputs;
+      const { live, target, boot, member } = inputs;
+      const { id } = machine.metadata;
+      const outages = trackOutages(histories.get(id), {
+        boot,
+        isConnected: LABEL_CONNECTED in (member?.metadata.labels ?? {}),
+        isLeavingBoot: ENDS_BOOT.has(member?.spec.stage),
+      }, clock.nowMs());
+      if (member?.spec.isRemoved) histories.delete(id);
+      else histories.set(id, outages);
       const options = { signal, timeoutMs: CALL_MS, withPendingServices: true };
       const pendingServices = target && waitsForServices(live)
         ? (await talos.readComponents(target, false, options).catch(() => signal.throwIfAborted()))
           ?.pendingServices
         : [];
       const known = await readFacts(machine, inputs, reader);
-      return { facts: { ...known, pendingServices, nowMs: clock.nowMs() } };
+      return { facts: { ...known, pendingServices, outages, nowMs: clock.nowMs() } };
     },
     plan: ({ metadata: { id, labels } }, { facts }) => {
       const { problems, dueInMs } = planProblems(facts);
       const pollMs = facts.pendingServices?.length ? SERVICES_MS.known : SERVICES_MS.unknown;
-      const retryAfterMs = dueInMs ?? (waitsForServices(facts.live) ? pollMs : undefined);
+      const retryAfterMs = waitsForServices(facts.live)
+        ? Math.min(dueInMs ?? pollMs, pollMs)
+        : dueInMs;
       const output = {
         spec: { problems },
         labels: { [LABEL_CLUSTER]: labels[LABEL_CLUSTER] ?? "" },
@@ -139,7 +168,9 @@ function pressed(
 
 /** The image that counts as installed on a machine that no upgrade will bring to it. */
 function keptImageOf(spec: SpecOf<typeof MachineUpgrade> | undefined) {
-  return spec?.adopted && spec.standing === Upgrade.CURRENT ? spec.installed : undefined;
+  const isKept = spec?.standing === Upgrade.CURRENT &&
+    (spec.adopted || spec.externalVersion !== "");
+  return isKept ? spec.installed : undefined;
 }
 
 async function readFacts(
@@ -165,7 +196,11 @@ async function readFacts(
     }),
     varPercent: usage?.spec.usedPercent,
     etcd: member && await readUnhealthyEtcd(machine, member.peerUrls, reader),
-    keptImage: desired && { desired, talos: version?.spec.version.replace(/^v/, "") ?? "" },
+    keptImage: desired &&
+      {
+        desired,
+        talos: version?.spec.version.replace(/^v/, "") ?? upgrade?.spec.externalVersion ?? "",
+      },
   };
 }
 

@@ -25,6 +25,7 @@ import {
   serviceFaults,
   waitsForServices,
 } from "../evidence/machine_faults.ts";
+import { outageFaults, type Outages } from "./outages.ts";
 
 /** A lasting problem that a normal boot shows too is reported after this time. @limit Machines */
 export const STARTING_MS = 30_000;
@@ -51,6 +52,7 @@ export interface ProblemFacts {
   } | undefined;
   /** For a machine that keeps its image: the version that it runs, and the cluster's image. */
   readonly keptImage: { readonly talos: string; readonly desired: Image } | undefined;
+  readonly outages?: Outages | undefined;
   readonly stored: readonly MachineProblem[];
   readonly nowMs: number;
 }
@@ -59,7 +61,7 @@ export interface ProblemFacts {
 export function planProblems(
   facts: ProblemFacts,
 ): { problems: MachineProblem[]; dueInMs: number | undefined } {
-  const { live, stored, pendingServices, nowMs } = facts;
+  const { live, stored, pendingServices, outages, nowMs } = facts;
   const isReset = live?.stage === Stage.MACHINE_STAGE_MAINTENANCE;
   if (!isBooted(live)) {
     return { problems: stored.filter((one) => one.isLasting && !isReset), dueInMs: undefined };
@@ -69,7 +71,9 @@ export function planProblems(
       isLasting && code === LastingReason.BootWaitsForService.code
     )
     : [];
-  const found = findFaults(facts).slice(0, MAX_PROBLEMS).map(({ item, reason, isStarting }) => {
+  const repeated = outages ? outageFaults(outages, nowMs) : [];
+  const faults: MachineFault[] = [...repeated, ...findFaults(facts)];
+  const found = faults.slice(0, MAX_PROBLEMS).map(({ item, reason, isStarting }) => {
     const { code, message } = reason;
     const before = stored.find((one) => one.code === code && one.item === item);
     const since = before?.since ?? timestampFromMs(nowMs);
@@ -78,7 +82,8 @@ export function planProblems(
     return create(MachineProblemSchema, { code, item, message: text, since, isLasting });
   });
   const delays = found.filter(({ isLasting }) => !isLasting)
-    .map(({ since }) => Math.min(STARTING_MS, instantMs(since) + STARTING_MS - nowMs));
+    .map(({ since }) => Math.min(STARTING_MS, instantMs(since) + STARTING_MS - nowMs))
+    .concat(repeated.map(({ untilMs }) => untilMs - nowMs));
   const dueInMs = delays.length === 0 ? undefined : Math.min(...delays);
   return { problems: [...found, ...unconfirmed], dueInMs };
 }

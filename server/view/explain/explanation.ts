@@ -38,6 +38,8 @@ export interface Finding {
   readonly named?: readonly Row[];
   /** For a fault of the server: the UUIDs of the machines that it may keep from connecting. */
   readonly cutsOff?: ReadonlySet<string>;
+  /** A lasting problem that is the likely cause if its machine is not ready. */
+  readonly explainsUnreadiness?: boolean;
   readonly cluster?: string | undefined;
   readonly sinceMs?: number | undefined;
   readonly wait?: ControllerWaitSpec | undefined;

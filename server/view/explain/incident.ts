@@ -74,8 +74,9 @@ export function failingComponentOf(
   { id, name, cluster }: Pick<Row, "id" | "name" | "cluster">,
 ): Incident | undefined {
   const spec = peekResource(visible, MachineDiagnosis, id)?.spec;
-  if (!spec?.log.length || visible.peek(refOf(Machine, id)) === undefined) return undefined;
+  if (spec === undefined || visible.peek(refOf(Machine, id)) === undefined) return undefined;
   const { message, component, log, errorLine: error } = spec;
+  if (log.length === 0 && error === "") return undefined;
   const headline = `${message} on ${name || id}`;
   return create(IncidentSchema, { cluster, headline, component, log, error });
 }

@@ -2,28 +2,30 @@
 
 /** The lasting problems of machines, as findings. @module */
 
+import { codesOf } from "../../../lib/base/reason.ts";
 import { instantMs, refOf } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
-import { MachineProblems } from "../../../resources/machine/machine_problems.ts";
+import { MachineProblems, MachineVarUsage } from "../../../resources/machine/machine_problems.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
-import { MachineReason } from "../../../resources/reasons/machine.ts";
+import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { LastingReason } from "../../../resources/reasons/lasting.ts";
 import type { Row } from "../fleet/row.ts";
 import type { Explanation, Finding } from "./explanation.ts";
 import type { MachineProblem } from "../../../proto/gen/batuta/incident_pb.ts";
 
 /** These say why a machine is not ready, and have better advice than a reboot or a replacement. */
-const CAUSES_OF_UNREADINESS: ReadonlySet<string> = new Set([
-  LastingReason.EtcdPeerAddressChanged.code,
-  LastingReason.BootWaitsForService.code,
-]);
-const UNREADINESS: ReadonlySet<string> = new Set([
-  MachineReason.MachineNotReady.code,
-  MachineReason.MachineUnhealthy.code,
-]);
+const CAUSES_OF_UNREADINESS = codesOf(
+  LastingReason.EtcdPeerAddressChanged,
+  LastingReason.BootWaitsForService,
+  LastingReason.MachineKeepsRestarting,
+  LastingReason.NodePressure,
+  LastingReason.VolumeFailed,
+);
+/** From this use of /var on, etcd and the kubelet fail for lack of space. */
+const FULL_PERCENT = 98;
 
 /** The UUIDs of the machines that may have lasting problems, in one cluster or in all. */
 export function listAffected(state: StateView, cluster?: string): string[] {
@@ -50,7 +52,9 @@ export function lastingFindings(state: StateView, machine: Row | undefined): Fin
   return [...Map.groupBy(lasting, ({ code }) => code)].map(([code, same]) => {
     const general = same.map(({ message }) => message).join("; ");
     const sinceMs = Math.min(...same.map(({ since }) => instantMs(since)));
-    return { reason: storedReason(code, general), general, machine, cluster, sinceMs };
+    const explainsUnreadiness = causesUnreadiness(state, code, machine.id);
+    const reason = storedReason(code, general);
+    return { reason, general, machine, cluster, sinceMs, explainsUnreadiness };
   });
 }
 
@@ -64,14 +68,13 @@ export function explainLasting(state: StateView, machine: Row | undefined): Expl
   }));
 }
 
-/** Leaves out that a machine is not ready, if a lasting problem says why. */
-export function withoutSymptoms<F extends Finding>(all: readonly F[]): F[] {
-  const explained = new Set(
-    all.filter(({ reason }) => CAUSES_OF_UNREADINESS.has(reason.code)).map((one) =>
-      one.machine?.id
-    ),
-  );
-  return all.filter(({ reason, machine }) =>
-    !UNREADINESS.has(reason.code) || !explained.has(machine?.id)
-  );
+/** A machine works with a half-full disk, and with the version that it was adopted with. */
+function causesUnreadiness(state: StateView, code: string, id: string): boolean {
+  if (code === LastingReason.VarFillingUp.code) {
+    return (peekResource(state, MachineVarUsage, id)?.spec.usedPercent ?? 0) >= FULL_PERCENT;
+  }
+  if (code === LastingReason.TalosVersionDiffers.code) {
+    return Boolean(peekResource(state, MachineUpgrade, id)?.spec.externalVersion);
+  }
+  return CAUSES_OF_UNREADINESS.has(code);
 }

@@ -31,7 +31,7 @@ import { listLeadingCauses } from "./diagnosis.ts";
 import type { Cause } from "./explanation.ts";
 import { isFault, isSummary, rank } from "./problems.ts";
 import { describeResource } from "./render.ts";
-import { lastingFindings, listAffected, withoutSymptoms } from "./lasting.ts";
+import { lastingFindings, listAffected } from "./lasting.ts";
 import { findStall, isOverdue } from "./overdue.ts";
 import { linkSymptoms } from "./symptoms.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -115,7 +115,7 @@ export async function listOpenProblems(
     ofClusters.push(...ofCluster(facts, cluster));
     return false;
   });
-  return linkSymptoms(withoutSymptoms([...ofClusters, ...own]));
+  return linkSymptoms([...ofClusters, ...own]);
 }
 
 /** A wait that is normally no fault is one if an operation has exceeded its deadline in it. */

@@ -20,7 +20,6 @@ import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { Cause, Explanation } from "./explanation.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
-import { withoutSymptoms } from "./lasting.ts";
 import { isOverdue } from "./overdue.ts";
 import { linkSymptoms } from "./symptoms.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
@@ -96,7 +95,7 @@ export function groupProblems(all: readonly Cause[], nowMs: number): Problem[] {
   // That a machine is not ready adds nothing to its incident.
   const isNotReady = ({ reason }: Cause) => reason.code === MachineReason.MachineNotReady.code;
   const failed = new Set(all.flatMap((one) => one.incident && !isNotReady(one) ? one.ref.id : []));
-  const telling = withoutSymptoms(all).filter((one) => !isNotReady(one) || !failed.has(one.ref.id));
+  const telling = all.filter((one) => !isNotReady(one) || !failed.has(one.ref.id));
   const byKey = new Map<string, Problem>();
   for (const [key, causes] of Map.groupBy(linkSymptoms(telling), keyOf)) {
     const first = causes.findLast(({ ref }) => ref.id === causes[0]?.ref.id);

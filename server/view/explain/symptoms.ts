@@ -109,6 +109,8 @@ export const NEEDS_BACKUP_LOCATION: ReadonlySet<string> = codesOf(
   BackupReason.ServerBackupFailed,
 );
 
+const UNREADINESS = codesOf(MachineReason.MachineNotReady, MachineReason.MachineUnhealthy);
+
 /** Drift explains these if it has begun shortly before them. */
 const FOLLOWS_DRIFT = codesOf(
   MachineReason.MachineNotReady,
@@ -129,6 +131,7 @@ interface Candidates {
   readonly ofMachines: ReadonlyMap<string, readonly Cause[]>;
   /** By machine. */
   readonly drifts: ReadonlyMap<string, Cause>;
+  readonly lasting: ReadonlyMap<string, Cause>;
   readonly ofControlPlane: Cause | undefined;
 }
 
@@ -189,6 +192,9 @@ function candidatesOf(causes: readonly Cause[]): Candidates {
       causes.filter(({ reason }) => reason.code === RiskReason.ConfigDrift.code)
         .map((drift) => [drift.ref.id, drift]),
     ),
+    lasting: new Map(
+      causes.filter((cause) => cause.explainsUnreadiness).reverse().map((one) => [one.ref.id, one]),
+    ),
     ofControlPlane: faults.find(({ machine }) => machine && isControlPlane(machine)),
   };
 }
@@ -197,6 +203,8 @@ function findCause(finding: Cause, candidates: Candidates): Cause | undefined {
   const { reason: { code }, ref, named = [] } = finding;
   const { byCode, byMachine, ofControlPlane } = candidates;
   if (isOverdue(finding.reason)) return findStall(finding, candidates.all);
+  const lasting = UNREADINESS.has(code) ? candidates.lasting.get(ref.id) : undefined;
+  if (lasting !== undefined) return lasting;
   const quorumLoss = byCode.get(EtcdReason.EtcdQuorumLost.code);
   if (quorumLoss !== undefined && followsFromQuorumLoss(finding)) return quorumLoss;
   const lost = byCode.get(ServerReason.ClusterUnreachable.code);

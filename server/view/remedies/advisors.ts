@@ -43,7 +43,7 @@ import {
   undoUnfinished,
   undoWaiting,
 } from "./changes.ts";
-import { fixKubelets } from "./failing_kubelets.ts";
+import { alignVersions, retryUpgrade } from "./versions.ts";
 import { relieveNode } from "./node_pressure.ts";
 import { adviseOverdue } from "./overdue.ts";
 import { completeControlPlane, freeEtcdSpace, regainQuorum, removeCorrupt } from "./etcd.ts";
@@ -58,6 +58,7 @@ import {
 } from "./guards.ts";
 import {
   adviseLostReboot,
+  bootFromDisk,
   confirmHardware,
   emptyDisk,
   endDrains,
@@ -78,6 +79,7 @@ import {
   replaceMachines,
 } from "./membership.ts";
 import { type Advisor, forNamed, type Situation } from "./situation.ts";
+import { failsAfterRollback } from "./suspect_changes.ts";
 import { exemptFailing, undoBreaking } from "./workloads.ts";
 import {
   type DeclaredRemedy,
@@ -124,7 +126,11 @@ async function adviseFailedCanary(situation: Situation): Promise<Remedy[]> {
 /** A machine can fail a health check without a fault of its own, and with no change left to undo. */
 async function adviseFailedGate(situation: Situation): Promise<Remedy[]> {
   const { reader, machines } = situation;
-  const remedies = [...undoSuspects(situation), ...await repairMachines(situation)];
+  const changed = machines.filter(({ id }) => !failsAfterRollback(reader, id));
+  const remedies = [
+    ...undoSuspects({ ...situation, machines: changed }),
+    ...await repairMachines(situation),
+  ];
   const failsHealthCheck = machines.some(({ id }) => {
     const probes = [ConfigVerification, RebootVerification].flatMap((type) =>
       peekResource(reader, type, id)?.spec.probes ?? []
@@ -163,18 +169,19 @@ export function createAdvisors(
     restart: forNamed(restart),
     powerCycle,
     repairMachines: forNamed(repairMachines),
-    fixKubelets,
     repairControlPlanes,
     repairSite,
     lostReboot: adviseLostReboot,
     restoreAddress,
     confirmHardware,
+    bootFromDisk,
     selectInstallDisk,
     emptyDisk,
     relieveNode,
     endDrains: forNamed(endDrains),
     skipWorkers: forNamed(skipWorkers),
     replaceMachines,
+    replaceUnstable: replaceMachines,
     continueReplacement: (situation) => continueReplacement(situation, list),
     cancelRemovals,
     releaseLeaving,
@@ -198,6 +205,8 @@ export function createAdvisors(
     undoAny: undoUnfinished(Kind.PATCH, Kind.SETTINGS, Kind.TALOS, Kind.IMAGE, Kind.KUBERNETES),
     undoBreaking,
     undoFinishedUpgrade,
+    retryUpgrade,
+    alignVersions,
     repairCanary: adviseFailedCanary,
     repairAfterGate: adviseFailedGate,
     cancelReboots,

@@ -41,7 +41,7 @@ export function regainQuorum({ reader, cluster }: Situation): Remedy[] {
   const { down = [], survivors = [] } = findQuorumLoss(reader, cluster) ?? {};
   const connected = { reader, cluster, machines: down.filter(isReachable) };
   const remedies = [
-    ...powerOn({ machines: down }),
+    ...powerOn({ reader, machines: down }),
     ...checkSilent(connected),
     ...powerCycle(connected),
   ];
@@ -82,7 +82,11 @@ export async function completeControlPlane(situation: Situation): Promise<Remedy
   const machines = situation.named.filter((machine) => !isReachable(machine));
   const loses = `/var on ${namesOf(...machines)}, which is wiped with the old etcd data`;
   return [
-    ...powerOn({ machines }).map((remedy): Remedy => ({ ...remedy, loss: "disk", loses })),
+    ...powerOn({ ...situation, machines }).map((remedy): Remedy => ({
+      ...remedy,
+      loss: "disk",
+      loses,
+    })),
     ...await replaceMachines({ ...situation, machines }),
   ];
 }

@@ -18,7 +18,7 @@ export async function repairSite(situation: Situation): Promise<Remedy[]> {
   const [cluster, machines] = [...Map.groupBy(all, ({ cluster }) => cluster)]
     .find(([id]) => peekResource(reader, ClusterStatus, id)?.spec.kubernetesAPIReady) ?? ["", []];
   return [
-    ...powerOn({ machines: all }),
+    ...powerOn({ reader, machines: all }),
     ...await replaceMachines({ ...situation, cluster, machines }),
   ];
 }

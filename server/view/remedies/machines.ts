@@ -6,13 +6,17 @@ import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
-import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
-import { etcdFaultOf, isEtcdMember } from "../../../controllers/safety/etcd/etcd_health.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import type { DeclaredRemedy } from "../../../resources/reasons/advice.ts";
-import { MachineReason } from "../../../resources/reasons/machine.ts";
-import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
+import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_NODE_NAME,
+} from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { subcommandToEndDrain } from "../../../resources/maintenance/drains.ts";
 import {
@@ -29,9 +33,12 @@ import { findQuorumLoss, hasQuorumWithout, isPoweredOff, listVoters } from "../f
 import { isConnected, type Row } from "../fleet/row.ts";
 import { replaceMachines } from "./membership.ts";
 import { MAX_COMMANDS, namesOf, type Situation } from "./situation.ts";
-import { listFailingKubelets } from "./failing_kubelets.ts";
+import { adviseDiagnosed } from "./diagnosed.ts";
 import { fixFailedChecks } from "./failed_checks.ts";
-import { reconnectEtcd, restoreOnlyControlPlane } from "./control_planes.ts";
+import { restoreOnlyControlPlane } from "./control_planes.ts";
+
+/** A Node stays ready for about a minute after its machine has died. */
+const NODE_GRACE_MS = 2 * 60_000;
 
 function isDown(machine: Row): boolean {
   return !isConnected(machine) || !(machine.flags & MachineFlag.READY);
@@ -40,44 +47,22 @@ function isDown(machine: Row): boolean {
 /** Every way to end the outage of those machines that are down. */
 export async function repairMachines(situation: Situation): Promise<Remedy[]> {
   const down = { ...situation, machines: situation.machines.filter(isDown) };
-  const withoutEtcd = down.machines.filter((machine) => hasBootedWithoutEtcd(situation, machine));
-  const others = { ...down, machines: down.machines.filter((one) => !withoutEtcd.includes(one)) };
-  // A cause that several machines share would reach their replacements too.
-  const kubelets = listFailingKubelets(down);
-  const lost = down.machines.filter(({ flags }) => !(flags & MachineFlag.OUT_OF_SERVICE))
-    .filter((machine) => kubelets.length < 2 || !kubelets.includes(machine));
+  const { remedies, notRebooted, notReplaced } = adviseDiagnosed(down);
+  const without = (some: readonly Row[]): Row[] =>
+    down.machines.filter((machine) => some.every(({ id }) => id !== machine.id));
+  const lost = without(notReplaced).filter(({ flags }) => !(flags & MachineFlag.OUT_OF_SERVICE));
   return [
     ...powerOn(down),
     ...fixFailedChecks({
       ...situation,
       machines: situation.machines.filter((one) => !isDown(one)),
     }),
-    ...withoutEtcd.map(fixEtcd),
-    ...reconnectEtcd(others),
-    ...restart(others),
+    ...remedies,
+    ...restart({ ...down, machines: without(notRebooted) }),
     ...skipWorkers(down),
     ...await replaceMachines({ ...down, machines: lost }),
     ...restoreOnlyControlPlane({ ...down, machines: lost }),
   ];
-}
-
-/** Whether a member's etcd has not started in a whole boot, beside a quorum. A reboot would repeat that. */
-function hasBootedWithoutEtcd({ reader }: Situation, machine: Row): boolean {
-  const member = peekResource(reader, ClusterMachineStatus, machine.id);
-  if (member?.spec.stage !== Stage.BOOTING) return false;
-  const isOverdue = machine.cause?.code === MachineReason.MachineUnhealthy.code;
-  const isFailing = isEtcdMember(member) && etcdFaultOf(member) !== "";
-  return isOverdue && isFailing && hasQuorumWithout(reader, machine);
-}
-
-function fixEtcd(machine: Row): Remedy {
-  const description =
-    `Fix the error that has kept etcd from starting since ${
-      namesOf(machine)
-    } booted, and reboot it. ` +
-    "It must reach the other control planes on TCP port 2380. " +
-    "If etcd's log reports corrupt data, replace the machine.";
-  return manualRemedy(description, "fixEtcd", NO_LOSS, [machine]);
 }
 
 /** The same for the control planes, unless they are only rebooting. */
@@ -88,12 +73,26 @@ export function repairControlPlanes(situation: Situation): Promise<Remedy[]> {
 }
 
 /** Brings disconnected machines back. */
-export function powerOn({ machines }: Pick<Situation, "machines">): Remedy[] {
+export function powerOn({ reader, machines }: Pick<Situation, "reader" | "machines">): Remedy[] {
   const away = machines.filter((machine) => !isConnected(machine));
   if (away.length === 0) return [];
-  const description = `Power on ${namesOf(...away)}, or restore the network connection.` +
-    (away.every(isPoweredOff) ? "" : " If only that is lost, the pods still run.");
+  const names = namesOf(...away);
+  const description =
+    away.every((machine) => !isPoweredOff(machine) && hasReadyNode(reader, machine))
+      ? `Restore the network between ${names} and the server, also for WireGuard's UDP port. ` +
+        "Kubernetes still gets heartbeats from there, so the pods run."
+      : `Power on ${names}, or restore the network connection.` +
+        (away.every(isPoweredOff) ? "" : " If only that is lost, the pods still run.");
   return [manualRemedy(description, "powerOn", NO_LOSS, away)];
+}
+
+/** The stored Nodes are current only while the Kubernetes API answers. */
+function hasReadyNode(reader: Situation["reader"], { id, cluster, sinceMs }: Row): boolean {
+  if (reader.nowMs - sinceMs < NODE_GRACE_MS) return false;
+  if (!peekResource(reader, ClusterStatus, cluster)?.spec.kubernetesAPIReady) return false;
+  const name = peekResource(reader, ClusterMachineStatus, id)?.metadata.labels[LABEL_NODE_NAME];
+  const nodes = peekResource(reader, KubernetesStatus, cluster)?.spec.nodes ?? [];
+  return nodes.some(({ nodename, ready }) => nodename === name && ready);
 }
 
 type Restarted = Pick<Situation, "reader" | "cluster" | "machines">;
@@ -218,7 +217,7 @@ export function endDrains({ reader, machines }: Situation): Remedy[] {
     const description = `Let ${namesOf(machine)} run pods again, when its maintenance is over.`;
     return commandRemedy(description, ["machine", subcommand, machine.id], NO_LOSS, [machine]);
   });
-  return [...powerOn({ machines: drained }), ...commands];
+  return [...powerOn({ reader, machines: drained }), ...commands];
 }
 
 /** Confirms the new UUID of a member. */
@@ -231,6 +230,19 @@ export function confirmHardware({ reader, ref: { id } }: Situation): Remedy[] {
     { loss: "protection", loses: "no data, but the new hardware gets the member's disk keys" },
     [{ id }],
   )];
+}
+
+/** Leaves out the machines that have found their system disk, and no configuration on it. */
+export function bootFromDisk(
+  { reader, machines }: Situation,
+  { description }: DeclaredRemedy,
+): Remedy[] {
+  const isWiped = ({ id }: Row): boolean =>
+    peekResource(reader, MachineStatus, id)?.spec.hardware?.blockdevices
+      .some(({ systemDisk }) => systemDisk) === true;
+  const others = machines.filter((machine) => !isWiped(machine));
+  if (machines.length > 0 && others.length === 0) return [];
+  return [manualRemedy(description, "bootFromDisk", NO_LOSS, others)];
 }
 
 /** Leaves out the machines that have only one disk. */

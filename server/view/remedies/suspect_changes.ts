@@ -22,6 +22,7 @@ import {
   isUnfinished,
   keyOfChange,
 } from "../../../resources/rollout/machine_rollouts.ts";
+import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { ANNOTATION_WAS_READY } from "../../../resources/labels.ts";
@@ -34,13 +35,29 @@ export function listSuspectRollouts(state: StateView, machine: string): MachineR
   const blamed = listBlamedPatches(state, machine);
   const later = listLaterPatches(state, machine);
   const isCleared = ({ change }: MachineRollout): boolean =>
-    change?.kind === Kind.PATCH &&
-    (blamed.length > 0 ? !blamed.includes(change.subject) : later.includes(change.subject));
+    change?.kind === Kind.PATCH
+      ? (blamed.length > 0 ? !blamed.includes(change.subject) : later.includes(change.subject))
+      : change?.kind === Kind.TALOS && hasForeignImage(state, machine);
   const desired = all.filter((each) =>
     !each.isSuperseded && !isCleared(each) && !isUndo(each, all)
   );
   const failed = desired.filter(hasFailed);
   return failed.length > 0 ? failed : desired.filter(({ phase }) => phase === Phase.VERIFYING);
+}
+
+/** Whether another tool has installed the Talos that a machine runs. */
+function hasForeignImage(state: StateView, machine: string): boolean {
+  const spec = peekResource(state, MachineUpgrade, machine)?.spec;
+  return spec !== undefined &&
+    (spec.externalVersion !== "" || spec.rounds === 0 && spec.failure !== "");
+}
+
+/** Whether a machine also fails with its earlier patches, so that an undo would not repair it. */
+export function failsAfterRollback(state: StateView, machine: string): boolean {
+  const rollback = peekResource(state, ConfigRollback, machine)?.spec;
+  if (rollback?.restored === undefined || rollback.isComplete) return false;
+  const failing = peekResource(state, HealthGateFailure, machine)?.spec.configSha256;
+  return Boolean(failing) && failing !== rollback.failure?.configSha256;
 }
 
 /** The desired changes with which a machine fails, whatever has caused that. */

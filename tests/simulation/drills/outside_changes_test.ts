@@ -10,9 +10,13 @@ drill("a power cut has corrupted the data of one etcd member", (fixture) => {
   fixture.world.fault("corrupt etcd data", machine.hostname);
   machine.components.hasCorruptEtcdData = true;
   machine.cutPower(10_000);
-});
+  fixture.repairs.set("fixEtcd", () => true);
+}, { maxSteps: 1 });
 
-drill("a control plane was reset with talosctl", (fixture) => fixture.resetByHand("cp-2"));
+drill("a control plane was reset with talosctl", (fixture) => {
+  fixture.resetByHand("cp-2");
+  fixture.repairs.set("bootFromDisk", () => true);
+}, { maxSteps: 1 });
 
 drill("the Node of a worker was deleted with kubectl", (fixture) => {
   const { id, components } = fixture.machine("worker-2");

@@ -169,6 +169,7 @@ const MANUAL_STEPS: Readonly<Record<ManualStep, Step>> = {
   // No fault of this simulation needs these.
   powerOff: decline,
   bootFromDisk: decline,
+  fixHardware: decline,
   fixRegistry: decline,
   raiseEtcdQuota: decline,
   restoreAddress: decline,

@@ -2,6 +2,7 @@
 
 /** The ports of one server process, and the Talos API of the simulated machines. @module */
 
+import { NO_TIME } from "../world/config_effects.ts";
 import { startedNow } from "../../../lib/base/testing_clock.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import type { ConfigPort } from "../../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
@@ -89,13 +90,18 @@ function talosPort(
 
   return {
     ...etcdPort(network),
-    readComponents: (target) =>
-      read(
-        target,
-        (machine) => ({ ...componentsOf(machine).readComponents(), podFiles: podFilesOf(machine) }),
-      ),
+    readComponents: (target, _isControlPlane, options) =>
+      read(target, (machine) => ({
+        ...componentsOf(machine).readComponents(),
+        podFiles: podFilesOf(machine),
+        ...options?.withPendingServices && machine.bootError === NO_TIME &&
+          { pendingServices: [{ id: "kubelet", message: "Waiting for time sync" }] },
+      })),
     readServiceExits: (target) => read(target, (each) => componentsOf(each).readServiceExits()),
-    readLog: (target) => read(target, () => ["it has exited"]),
+    readLog: (target) =>
+      read(target, ({ components }) => [
+        components?.hasCorruptEtcdData ? "walpb: crc mismatch" : "it has exited",
+      ]),
     readConfiguration: (target) => read(target, ({ config }) => config?.text),
 
     readDisks: (target) => read(target, ({ disks }) => disks.read()),

@@ -20,6 +20,9 @@ export const FATAL_PARAMETER = "no_disks";
 /** The error of a boot with that parameter. */
 export const NO_DATA_DISK = "the data disk is missing";
 
+/** The error of a boot without a time server. */
+export const NO_TIME = "the time is not synchronized";
+
 /** The faults that one configuration causes. */
 export class ConfigEffects {
   readonly documents: readonly ConfigDocument[];
@@ -70,7 +73,7 @@ export class ConfigEffects {
     if (this.isEncrypted) return "EPHEMERAL does not open";
     const parameters = this.#values("KernelModuleConfig", "parameters").join();
     if (parameters.includes(FATAL_PARAMETER)) return NO_DATA_DISK;
-    return this.timeError && "the time is not synchronized";
+    return this.timeError && NO_TIME;
   }
 
   /** Why the API server does not start in a boot with this configuration. */

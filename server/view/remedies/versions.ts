@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The remedies for a machine that does not run its cluster's Talos version. @module */
+
+import { externalUpgradeRisk } from "../../../controllers/safety/config_risk/external_upgrade.ts";
+import { riskIdOf } from "../../../controllers/safety/risk_decision.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
+import { isLowerVersion } from "../../../lib/lang/version.ts";
+import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { managerOf } from "../../../resources/git_sources/managed.ts";
+import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { type DeclaredRemedy, MAY_FAIL_AGAIN } from "../../../resources/reasons/advice.ts";
+import {
+  commandRemedy,
+  type Loss,
+  manualRemedy,
+  type Remedy,
+} from "../../../resources/reasons/remedy.ts";
+import type { Row } from "../fleet/row.ts";
+import { namesOf, type Situation } from "./situation.ts";
+
+/** The newer version to which another tool has upgraded one of the machines. */
+function findExternal({ reader, machines }: Situation) {
+  return machines.flatMap((machine) => {
+    const { externalVersion = "", target } =
+      peekResource(reader, MachineUpgrade, machine.id)?.spec ?? {};
+    return target && isLowerVersion(target.talos, externalVersion)
+      ? { machine, running: externalVersion, wanted: target.talos }
+      : [];
+  }).at(0);
+}
+
+/** Follows the upgrade of another tool if its machine works, and otherwise takes it back. */
+export function alignVersions(situation: Situation): Remedy[] {
+  const { reader, cluster, machines } = situation;
+  const external = findExternal(situation);
+  if (external === undefined) return [];
+  const { machine, running, wanted } = external;
+  const isReady = ({ flags }: Row): boolean => (flags & MachineFlag.READY) !== 0;
+  const risk = riskIdOf(cluster, externalUpgradeRisk("Talos", running, wanted));
+  const goBack = commandRemedy(
+    `Return ${namesOf(machine)} to Talos ${wanted}. Another tool has installed ${running}.`,
+    ["cluster", "upgrade", cluster, "--retry", "--accept-risk", risk],
+    { loss: "availability", loses: `that upgrade; ${namesOf(machine)} reboots` },
+    [machine],
+  );
+  if (!machines.every(isReady)) return [goBack];
+  const metadata = peekResource(reader, Cluster, cluster)?.metadata;
+  const manager = metadata && managerOf(metadata);
+  const description = `Upgrade the cluster to Talos ${running} too${
+    manager ? `, in ${manager}` : ""
+  }.`;
+  const loss: Loss = { loss: "availability", loses: "each other machine in turn, for one reboot" };
+  return [
+    manager
+      ? manualRemedy(description, "manual", loss)
+      : commandRemedy(description, ["cluster", "upgrade", cluster, "--talos", running], loss),
+    goBack,
+  ];
+}
+
+/** Repeats a failed upgrade. After that of another tool, this would be a downgrade. */
+export function retryUpgrade(situation: Situation, { description }: DeclaredRemedy): Remedy[] {
+  if (findExternal(situation) !== undefined) return alignVersions(situation);
+  const args = ["rollout", "resume", `${situation.cluster}/talos`];
+  return [commandRemedy(description, args, MAY_FAIL_AGAIN)];
+}
