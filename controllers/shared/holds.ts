@@ -9,6 +9,7 @@ import {
   type FactsOf,
   type Found,
   type Input,
+  narrowedEvery,
   one,
   parent,
   partitioned,
@@ -28,8 +29,13 @@ import {
 } from "../../resources/maintenance/cluster_maintenance.ts";
 import { StagedUpgradeReason } from "../../resources/reasons/staged_upgrade.ts";
 import { StagedStop } from "../../resources/staged_upgrades/staged_upgrade.ts";
+import { storedReason } from "../../resources/reasons/catalogue.ts";
+import { ServerFault } from "../../resources/system/server.ts";
 import { findHold, type Hold, type HoldState } from "../../resources/maintenance/hold.ts";
 import { detailsOf, ENDLESS_PAUSE } from "../../resources/maintenance/pause.ts";
+
+/** The machines of a fault change often in an outage, and concern no hold. */
+const FAULTS = narrowedEvery(ServerFault, (spec) => spec?.blocksJoins ? spec.message : undefined);
 
 function sourcesOf(ofCluster: <T extends ResourceType>(type: T) => Input<T, Found<T>>) {
   return {
@@ -40,6 +46,7 @@ function sourcesOf(ofCluster: <T extends ResourceType>(type: T) => Input<T, Foun
     restore: ofCluster(RestoreCheck),
     recovery: ofCluster(EtcdRecoveryStatus),
     stops: every(StagedStop),
+    faults: FAULTS,
   };
 }
 
@@ -80,6 +87,7 @@ export function peekHolds(state: StateView, cluster: string): HoldState {
     restore: peekResource(state, RestoreCheck, cluster),
     recovery: peekResource(state, EtcdRecoveryStatus, cluster),
     stops: listResources(state, StagedStop),
+    faults: listResources(state, ServerFault),
   });
 }
 
@@ -88,6 +96,7 @@ function toHoldState(
   sources: Partial<FactsOf<ReturnType<typeof sourcesOf>>>,
 ): HoldState {
   const stops = (sources.stops ?? []).filter(({ spec }) => spec.clusters.includes(name));
+  const fault = sources.faults?.find(({ spec }) => spec.blocksJoins);
   return {
     cluster: sources.cluster?.metadata,
     maintenance: sources.maintenance?.spec,
@@ -95,6 +104,7 @@ function toHoldState(
     rollouts: sources.rollouts?.spec,
     restore: sources.restore?.spec,
     isRestoringEtcd: isRecovering(sources.recovery),
+    joinFault: fault && storedReason(fault.metadata.id, fault.spec.message),
     stops: stops.map((stop) => ({
       upgrade: stop.metadata.id,
       reason: StagedUpgradeReason.StagedChangeStopped(

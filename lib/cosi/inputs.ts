@@ -212,6 +212,18 @@ export function every<T extends ResourceType>(type: T): Input<T, readonly Resour
   return { mapped: waking(type, { kind: "all" }), read: (_primary, reader) => reader.list(type) };
 }
 
+/** Like {@linkcode every}, but only a change of this part or of the labels causes a reconcile. */
+export function narrowedEvery<T extends ResourceType>(
+  type: T,
+  partOf: (spec: Resource<T>["spec"] | undefined) => unknown,
+): Input<T, readonly Resource<T>[], unknown> {
+  const rule = { kind: "all" } as const;
+  return {
+    ...every(type),
+    mapped: narrowed(type, partOf).mapped.map((each) => ({ ...each, rule })),
+  };
+}
+
 /** The resource whose ID `idOf` reads from the primary. Its changes cause no reconcile. */
 export function named<T extends ResourceType, P>(
   type: T,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The only evaluation of holds: locks, restores, pauses, maintenance windows and the stops of staged
- * upgrades. A caller names its action, and {@linkcode ACTIONS} says which holds apply to it.
+ * The only evaluation of holds: locks, restores, pauses, maintenance windows, faults of the server and
+ * the stops of staged upgrades. A caller names its action, and {@linkcode ACTIONS} says which holds apply to it.
  *
  * A new kind of hold is an entry of {@linkcode EVALUATORS}, with its source in
  * `controllers/shared/holds.ts`. A new way past a hold is a row of {@linkcode OVERRIDES}.
@@ -39,7 +39,8 @@ export type HoldKind =
   | "rolloutPause"
   | "exemptionOfOtherChange"
   | "window"
-  | "stagedStop";
+  | "stagedStop"
+  | "joinFault";
 
 const LOCKS = ["clusterLock", "machineLock"] as const;
 /** The pauses of a whole cluster. */
@@ -54,9 +55,17 @@ const ACTIONS = {
   /** A call under a slot, or one that needs none. Half a change is worse than one that outlasts its window. */
   continue: [...LOCKS, "stateRestore", ...PAUSES, "rolloutPause"],
   /** A drain, reboot or wipe. The table of guards waives some of these for a broken machine. */
-  disrupt: [...LOCKS, "stateRestore", ...PAUSES, "rolloutPause", "etcdRestore", "window"],
+  disrupt: [
+    ...LOCKS,
+    "stateRestore",
+    ...PAUSES,
+    "rolloutPause",
+    "etcdRestore",
+    "joinFault",
+    "window",
+  ],
   /** The same by auto-repair. A pause has no exceptions for it, and its rule can waive the window. */
-  repair: [...LOCKS, "stateRestore", ...PAUSES, "etcdRestore", "window"],
+  repair: [...LOCKS, "stateRestore", ...PAUSES, "etcdRestore", "joinFault", "window"],
   /** An automatic rollback or revert. */
   undo: [...LOCKS, ...PAUSES],
   /** A user's drain, reboot, shutdown or removal of a machine is admitted. */
@@ -81,7 +90,7 @@ const ACTIONS = {
 
 /** The holds that a user's request can pass. */
 const OVERRIDES = {
-  now: [...PAUSES, "window"],
+  now: [...PAUSES, "joinFault", "window"],
   overridesLock: LOCKS,
 } as const satisfies Record<string, readonly HoldKind[]>;
 
@@ -110,6 +119,8 @@ export interface HoldState {
   readonly rollouts?: RolloutHoldStatusSpec | undefined;
   readonly restore?: RestoreCheckSpec | undefined;
   readonly isRestoringEtcd?: boolean;
+  /** The fault of the server that may keep a rebooted machine from joining again. */
+  readonly joinFault?: Reason | undefined;
   /** An urgent staged patch may run beside a staged upgrade of the versions. */
   readonly stops?: readonly {
     readonly upgrade: string;
@@ -233,6 +244,9 @@ const EVALUATORS: Record<HoldKind, (state: HoldState, query: Query) => Evaluatio
     evaluatePause(globalPause, RolloutReason.AllClustersPaused, maintenance, nowMs),
   rolloutPause: evaluateRolloutPause,
   exemptionOfOtherChange: evaluateOtherPatches,
+  // A drain, a removal and a defragmentation name no operation, and need no machine to return.
+  joinFault: ({ joinFault }, { action, operation }) =>
+    endless((action === "repair" || operation !== undefined) && joinFault),
   window: evaluateWindows,
   stagedStop: ({ stops }, { change }) =>
     change && endless(stops?.find((stop) => isStagedChange(change, stop.change))?.reason),

@@ -86,6 +86,11 @@ export const FIX_REFUSAL: DeclaredRemedy = {
   action: "fixWorkload",
 };
 
+export const RENEW_CERTIFICATE = [
+  "Replace the certificate's files; the server reads them again by itself.",
+  "With ACME, fix the error of the renewal that the server's log has. The server retries by itself, and at once after SIGHUP.",
+] as const;
+
 /** Talos has no shell, so files go only with the Kubernetes objects that own them. */
 export const FREE_DISK: DeclaredRemedy = {
   description: "Find what fills /var, and delete the pod that owns it with kubectl: its logs and " +

@@ -7,7 +7,7 @@ import { ClusterMaintenanceSpecSchema } from "../../proto/gen/batuta/maintenance
 import { findHold } from "../maintenance/hold.ts";
 import { findReason, REASON_AREAS, storedReason } from "./catalogue.ts";
 import { run } from "./advice.ts";
-import { adviceOf, declaredRemedies, fillIn } from "./declared_remedies.ts";
+import { adviceOf, declaredRemedies, describeRemedies, fillIn } from "./declared_remedies.ts";
 
 const ALL = REASON_AREAS.flatMap(({ reasons }) => reasons);
 
@@ -130,6 +130,20 @@ Deno.test("a code that requires action and has no remedy is a type error", () =>
   // @ts-expect-error The list is empty.
   defineReasons({ Empty: { ...declared, remedies: [] } });
   strictEqual(defineReasons({ Fine: { ...declared, remedies: ["Do it."] } }).Fine().code, "Fine");
+});
+
+Deno.test("a risk that only warns offers no approval", () => {
+  doesNotMatch(adviceOf("BootableDiskRemains"), /Approve/);
+});
+
+Deno.test("a certificate has the same remedies before and after it expires", () => {
+  const before = declaredRemedies("CredentialExpiring").filter(({ when }) =>
+    when === "tls_certificate"
+  );
+  deepStrictEqual(
+    before.map(({ description }) => description),
+    describeRemedies("ServerCertificateExpired"),
+  );
 });
 
 Deno.test("a command gets quoted values, and is left out if one is missing", () => {

@@ -3,7 +3,7 @@
 /** What `batuta ctl doctor` finds on a server that works, but is not prepared for a failure. @module */
 
 import { defineReasons } from "../../lib/base/reason.ts";
-import { type Advice, run } from "./advice.ts";
+import { type Advice, RENEW_CERTIFICATE, run } from "./advice.ts";
 
 const SET_BUCKET: Advice = {
   description: "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and choose a bucket.",
@@ -62,11 +62,7 @@ export const DoctorReason = defineReasons({
         "For the API's CA: set api.tls, or move ca.pem and ca.key out of api.directory to get a new one. Every client must then trust the new certificate.",
       when: "api_ca",
     },
-    {
-      description:
-        "For a TLS certificate: replace its files, or with ACME read the server's log for the failed renewal. Then send SIGHUP to the server.",
-      when: "tls_certificate",
-    },
+    ...RENEW_CERTIFICATE.map((description) => ({ description, when: "tls_certificate" })),
   ),
   AccessOrphaned: finding(
     "An access rule, a token or a secret names an account or a cluster that does not exist.",

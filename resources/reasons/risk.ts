@@ -35,10 +35,13 @@ export const RiskReason = defineReasons({
     Fitted.emptyDisk,
     approve("Approve the risk, if the data on the disk can be erased."),
   ),
-  BootableDiskRemains: risk(
-    "Another disk than the install disk has a boot loader, and Talos does not change the boot order. This risk only warns.",
-    "Put the install disk first in the firmware's boot order.",
-  ),
+  BootableDiskRemains: {
+    severity: "actionRequired",
+    message: (loss: string) => loss,
+    description:
+      "Another disk than the install disk has a boot loader, and Talos does not change the boot order. This risk only warns.",
+    remedies: ["Put the install disk first in the firmware's boot order."],
+  },
   FirewallBlocksCluster: risk(
     "The ingress firewall would block a port that the machines of the cluster need between them.",
     "Add a NetworkRuleConfig that allows the port.",

@@ -3,6 +3,7 @@
 /** Why the server has lost contact with machines that may have no fault of their own. @module */
 
 import { codesOf, defineReasons, type Reason } from "../../lib/base/reason.ts";
+import { RENEW_CERTIFICATE } from "./advice.ts";
 import { Fitted } from "./fitted_remedies.ts";
 
 const RESTORE_NETWORK = {
@@ -39,7 +40,7 @@ export const ServerReason = defineReasons({
     severity: "actionRequired",
     message: (name: string) => `the server's DNS name ${name} no longer resolves`,
     description: "The server has resolved the name that machines join it by, and no longer can. " +
-      "Tunnels stay up, but a machine that reboots may not return.",
+      "Tunnels stay up, but a machine that reboots may not return, so rollouts and auto-repair wait.",
     remedies: [
       "Restore the DNS record, or the DNS server and the way to it. Reboot no machine before that.",
       "If only the machines need to know the name, add it to /etc/hosts on the server's host.",
@@ -50,11 +51,8 @@ export const ServerReason = defineReasons({
     message: (port: number, time: string) =>
       `the server's TLS certificate on port ${port} expired at ${time}`,
     description: "Clients refuse the certificate. On the join port, tunnels over UDP stay up, " +
-      "but a machine that reboots does not return.",
-    remedies: [
-      "Replace the certificate's files; the server reads them again by itself.",
-      "With ACME, fix the error of the renewal that the server's log has, and send SIGHUP to the server.",
-    ],
+      "but a machine that reboots does not return, so rollouts and auto-repair wait.",
+    remedies: RENEW_CERTIFICATE,
   },
   SiteUnreachable: {
     severity: "actionRequired",

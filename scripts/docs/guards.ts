@@ -16,7 +16,8 @@ const MEANINGS: Readonly<Record<Guard, string>> = {
   free: "The machine is in no cluster, is in maintenance mode, and is not being installed.",
   lock: "Neither the machine nor its cluster is locked.",
   pause: "No pause holds the machine.",
-  restore: "No etcd restore is running.",
+  restore:
+    "No etcd restore is running. For a reboot, also the server's name resolves, and its join certificate has not expired.",
   identity: "No other machine presents the machine's node token.",
   window: "A maintenance window is open, or the cluster has none.",
   turn: "The machine is next in the queue. A defragmentation has its turn when no control plane " +

@@ -29,6 +29,7 @@ export function certificatesCheck(
     return {
       reason: ServerReason.ServerCertificateExpired(first.port, timeOf(first.expiresMs)),
       machines: first.isForMachines ? idsOf(listSilentMembers(state)) : [],
+      blocksJoins: first.isForMachines,
     };
   };
   return { everyMs: 60_000, rounds: 3, run };

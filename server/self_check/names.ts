@@ -26,7 +26,7 @@ export function namesCheck(
       const resolves = await lookup(name).then(() => true, () => false);
       if (isKnown && !resolves) {
         const machines = idsOf(listSilentMembers(state));
-        return { reason: ServerReason.ServerNameNotResolved(name), machines };
+        return { reason: ServerReason.ServerNameNotResolved(name), machines, blocksJoins: true };
       }
       if (isKnown || !resolves) continue;
       // The store's health reports a failure, and the next round tries again.

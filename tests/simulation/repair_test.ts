@@ -71,6 +71,23 @@ for (const [code, isListed] of [["SiteUnreachable", true], ["ServerClockSkew", f
   });
 }
 
+Deno.test("auto-repair reboots no connected machine while it could not join again", async () => {
+  const { site, worker } = await startWithRepair(1);
+  await using _ = site;
+  const [id, { boots }] = [ServerReason.ServerCertificateExpired.code, worker];
+  await putResource(site.world.state, ServerFault, {
+    id,
+    spec: { message: id, blocksJoins: true },
+  });
+  worker.isHung = true;
+  worker.components?.breakKubelet();
+  await waitUntil(site, 6 * MINUTE_MS);
+  strictEqual(worker.boots, boots);
+  await removeResource(site.world.state, ServerFault, id);
+  await waitUntil(site, 6 * MINUTE_MS, () => worker.boots > boots);
+  strictEqual(worker.boots, boots + 1);
+});
+
 Deno.test("the repair status of a cluster does not name the networks of others", async () => {
   const { site, worker } = await startWithRepair(1);
   await using _ = site;

@@ -14,6 +14,8 @@ export interface Fault {
   readonly reason: Reason;
   /** The disconnected machines that it may keep from connecting. */
   readonly machines: string[];
+  /** A machine that reboots may be unable to join again. */
+  readonly blocksJoins?: boolean;
 }
 
 /** Streams the faults by their reason codes. */
@@ -26,9 +28,9 @@ export function serverFaultController(
     name: "system.ServerFaultController",
     output: ServerFault,
     observe: (options) => observeFaults(options),
-    plan: ({ value: { reason, machines } }: { value: Fault }) => ({
+    plan: ({ value: { reason, machines, blocksJoins = false } }: { value: Fault }) => ({
       kind: "write",
-      spec: { message: reason.message, machines },
+      spec: { message: reason.message, machines, blocksJoins },
       waiting: reason,
     }),
   });

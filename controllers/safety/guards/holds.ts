@@ -26,6 +26,7 @@ const GUARD_OF: Record<HoldKind, keyof Holds> = {
   machineLock: "lock",
   stateRestore: "pause",
   etcdRestore: "restore",
+  joinFault: "restore",
   pause: "pause",
   globalPause: "pause",
   rolloutPause: "pause",

@@ -44,6 +44,7 @@ import {
 } from "../../../resources/labels.ts";
 import { MachineProblems, MachineVarUsage } from "../../../resources/machine/machine_problems.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { TalosVolumeStatus } from "../../../resources/talos_cache/hardware.ts";
 import { TalosNodeAddress } from "../../../resources/talos_cache/network.ts";
 import {
@@ -81,6 +82,7 @@ const INPUTS = {
   target: quiet(TARGET),
   boot: BOOT,
   member: narrowed(ClusterMachineStatus, (spec) => ENDS_BOOT.has(spec?.stage)),
+  disruption: quiet(one(MachineDisruption)),
   identity: one(ClusterMachineIdentity),
   nodes: unread(
     partitioned(KubernetesStatus, LABEL_CLUSTER, (spec) => ({ shared: pressed(spec), own: [] })),
@@ -115,12 +117,13 @@ export function machineProblemsController(
     // A boot changes the services many times.
     debounceMs: 1_000,
     gather: async (machine, reader, { inputs, signal }) => {
-      const { live, target, boot, member } = inputs;
+      const { live, target, boot, member, disruption } = inputs;
       const { id } = machine.metadata;
       const outages = trackOutages(histories.get(id), {
         boot,
         isConnected: LABEL_CONNECTED in (member?.metadata.labels ?? {}),
-        isLeavingBoot: ENDS_BOOT.has(member?.spec.stage),
+        // The event that announces a reboot can be lost.
+        isLeavingBoot: ENDS_BOOT.has(member?.spec.stage) || disruption !== undefined,
       }, clock.nowMs());
       if (member?.spec.isRemoved) histories.delete(id);
       else histories.set(id, outages);

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/status.proto.
  */
 export const file_batuta_status: GenFile = /*@__PURE__*/
-  fileDesc("ChNiYXR1dGEvc3RhdHVzLnByb3RvEgZiYXR1dGEifQoRQmFja2VuZFN0YXR1c1NwZWMSDAoEa2luZBgBIAEoCRIPCgdoZWFsdGh5GAIgASgIEg0KBWVycm9yGAMgASgJEhMKC2F1ZGl0X2Vycm9yGAQgASgJEhEKCWxvd19kaXNrcxgFIAMoCRISCgpvdmVybG9hZGVkGAYgASgIIjQKD1NlcnZlckZhdWx0U3BlYxIPCgdtZXNzYWdlGAEgASgJEhAKCG1hY2hpbmVzGAIgAygJIhIKEFJlc29sdmVkTmFtZVNwZWNiBnByb3RvMw");
+  fileDesc("ChNiYXR1dGEvc3RhdHVzLnByb3RvEgZiYXR1dGEifQoRQmFja2VuZFN0YXR1c1NwZWMSDAoEa2luZBgBIAEoCRIPCgdoZWFsdGh5GAIgASgIEg0KBWVycm9yGAMgASgJEhMKC2F1ZGl0X2Vycm9yGAQgASgJEhEKCWxvd19kaXNrcxgFIAMoCRISCgpvdmVybG9hZGVkGAYgASgIIkoKD1NlcnZlckZhdWx0U3BlYxIPCgdtZXNzYWdlGAEgASgJEhAKCG1hY2hpbmVzGAIgAygJEhQKDGJsb2Nrc19qb2lucxgDIAEoCCISChBSZXNvbHZlZE5hbWVTcGVjYgZwcm90bzM");
 
 /**
  * The health of the state store.
@@ -91,6 +91,13 @@ export type ServerFaultSpec = Message<"batuta.ServerFaultSpec"> & {
    * @generated from field: repeated string machines = 2;
    */
   machines: string[];
+
+  /**
+   * A machine that reboots may be unable to join again.
+   *
+   * @generated from field: bool blocks_joins = 3;
+   */
+  blocksJoins: boolean;
 };
 
 /**

@@ -224,7 +224,7 @@ Deno.test("the list reads as much for a large rollout as for a small one", async
   deepStrictEqual(reads[1], reads[0]);
 });
 
-Deno.test("a lasting problem is listed, and replaces the advice to reboot or replace", async () => {
+Deno.test("a lasting problem is listed, and takes over the outage of its machine", async () => {
   using fleet = await openFleet(2);
   const put = (index: number, { code, message }: Reason, isLasting = true) =>
     putResource(fleet.state, MachineProblems, {
@@ -242,5 +242,8 @@ Deno.test("a lasting problem is listed, and replaces the advice to reboot or rep
   await removeResource(fleet.state, MachineProblems, idOf(1));
   await fleet.putMachine(0, { ...READY, ready: false });
   await put(0, LastingReason.EtcdPeerAddressChanged("10.0.0.1", "10.9.0.1"));
-  deepStrictEqual(await fleet.list(125_000), ["EtcdPeerAddressChanged 1 [prod]"]);
+  deepStrictEqual(await fleet.list(125_000), [
+    "MachineUnhealthy 1 [prod] outage",
+    "EtcdPeerAddressChanged 1 [prod] outage",
+  ]);
 });

@@ -17,6 +17,7 @@ import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { ResourceReason } from "../../../resources/reasons/resource.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import { ServerReason } from "../../../resources/reasons/server.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import type { Cause } from "./explanation.ts";
 
@@ -32,6 +33,7 @@ const CAN_STALL = codesOf(
     RemovalReason,
     RiskReason,
     RolloutReason,
+    ServerReason,
     UpgradeReason,
   ].flatMap((group) => Object.values<{ code: string }>(group)),
   BackupReason.EtcdRestoreInProgress,

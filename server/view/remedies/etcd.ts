@@ -127,12 +127,14 @@ export function removeCorrupt({ reader, cluster }: Situation): Remedy[] {
     return [manualRemedy(description, "manual", NO_LOSS)];
   }
   const names = namesOf(...machines);
-  const skipDrain = ctl("cluster", "set", cluster, "--drain", "none");
-  const remove = ctl("cluster", "scale", cluster, "--remove", machines.map(({ id }) => id).join());
+  const commands = machines.flatMap((
+    { id },
+  ) => [ctl("machine", "wipe", id, "--no-wait"), ctl("machine", "release", id)]).map((command) =>
+    `\`${command}\``
+  );
   const description =
-    `Remove ${names} without a drain, which the alarm would block: \`${skipDrain}\`, then \`${remove}\`. ` +
-    `Then ${disarm}, set \`--drain\` back, and check the disk and memory of ${names}.`;
-  const loses =
-    `the local volumes of ${names}, and the drains of all nodes until you set \`--drain\` back`;
+    `Remove ${names} without a drain, which the alarm would block: ${commands.join(", then ")}. ` +
+    `Then ${disarm}, and check the disk and memory of ${names}.`;
+  const loses = `the local volumes of ${names}, whose pods stop without a drain`;
   return [manualRemedy(description, "manual", { loss: "disk", loses }, machines)];
 }

@@ -5,6 +5,7 @@ import { deepStrictEqual, doesNotMatch, match, ok } from "node:assert/strict";
 import { Disks } from "../world/disks.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { listFaults } from "../world/health.ts";
+import { readProtections } from "../world/losses.ts";
 import { takeManualStep } from "../world/manual_steps.ts";
 import { drill, type Staging } from "./drill.ts";
 
@@ -124,12 +125,13 @@ Deno.test("etcd raises the alarm CORRUPT", async () => {
   losses.erasable.add(machine.id);
   losses.acceptsOutage = true;
   size.controlPlanes--;
-  const advice = await fixture.ctl("explain one");
+  const [advice, protections] = [await fixture.ctl("explain one"), readProtections(world)];
   for (const [, command = ""] of advice.matchAll(/`batuta ctl (.*?)`/g)) await fixture.ctl(command);
   await fixture.wait(3);
   deepStrictEqual([machine.config, listFaults(fixture)], [undefined, [
     "etcd has the alarm CORRUPT",
   ]]);
+  deepStrictEqual(readProtections(world), protections);
   match(await fixture.ctl("explain one"), /Remedy 1: +If .* no longer lists .* alarm disarm/);
 });
 
