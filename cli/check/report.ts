@@ -5,7 +5,7 @@
 import { codeOf, formatError } from "../../lib/base/errors.ts";
 import { type Reason } from "../../lib/base/reason.ts";
 import { type Risk } from "../../controllers/safety/risk_decision.ts";
-import { adviceOf } from "../../resources/reasons/declared_remedies.ts";
+import { adviceOf, declaredRemedies } from "../../resources/reasons/declared_remedies.ts";
 
 /** The parts of a report, in their order, with their headings. */
 export const SECTIONS = {
@@ -68,14 +68,18 @@ export function linesOf(
   status: CheckStatus,
   code: string,
   message: string | undefined,
-  nextStep = "",
 ): CheckLine[] {
-  return message === undefined ? [] : [lineOf(status, { code, message }, nextStep)];
+  return message === undefined ? [] : [lineOf(status, { code, message })];
 }
 
-/** A line with the remedies of its reason. */
-export function lineOfReason(status: CheckStatus, reason: Reason): CheckLine {
-  return lineOf(status, reason, adviceOf(reason.code));
+/** A line with the remedies of its reason, which are those that need no server if it has any. */
+export function lineOfReason(
+  status: CheckStatus,
+  reason: Pick<Reason, "code" | "message">,
+  when?: string,
+): CheckLine {
+  const own = declaredRemedies(reason.code, true).find((each) => each.when === when);
+  return lineOf(status, reason, own?.description ?? adviceOf(reason.code));
 }
 
 /** A risk is serious if a server would refuse it, or wait for its acknowledgement. */

@@ -39,8 +39,8 @@ export interface Reason {
   readonly sinceMs?: number;
 }
 
-/** A machine is named by its UUID, and a rollout by its ID. */
-export type SubjectKind = "machine" | "rollout";
+/** A machine is named by its UUID, a rollout by its ID, and a workload as NAMESPACE/NAME. */
+export type SubjectKind = "machine" | "rollout" | "workload";
 
 /** A message, with its subjects if it has any. */
 type Message = string | Pick<Reason, "message" | "subjects">;

@@ -3,9 +3,9 @@
 /** The holds that lists, plans and pages show, each with the command that lifts it. @module */
 
 import type { Reason } from "../../lib/base/reason.ts";
-import { ctl } from "../../lib/base/shell.ts";
+import { declaredRemedies, fillIn, type Values } from "../reasons/declared_remedies.ts";
 import { RolloutReason } from "../reasons/rollout.ts";
-import { type HoldKind, type HoldState, listHolds } from "./hold.ts";
+import { type HoldState, listHolds } from "./hold.ts";
 import { detailsOf } from "./pause.ts";
 
 /** A hold that is in effect. Its message has its author, reason and end. */
@@ -17,29 +17,16 @@ export interface ShownHold {
 
 /** The holds that users have put on a cluster and its rollouts, even if nothing waits for them. */
 export function listActiveHolds(cluster: string, state: HoldState, nowMs: number): ShownHold[] {
-  const resume = (target: string): string => ctl("rollout", "resume", target);
-  const commands: Partial<Record<HoldKind, string>> = {
-    clusterLock: ctl("cluster", "unlock", cluster),
-    pause: resume(cluster),
-    globalPause: resume("--all"),
-    window: ctl("cluster", "window", "open", cluster),
+  const show = ({ code, message }: Reason, values: Values = {}): ShownHold[] => {
+    const declared = declaredRemedies(code).find(({ action }) => action === "command");
+    const command = declared && fillIn(declared, { cluster, ...values }).command;
+    return command ? [{ code, message, command }] : [];
   };
-  const show = ({ code, message }: Reason, command: string | undefined): ShownHold[] =>
-    command === undefined ? [] : [{ code, message, command }];
   return [
-    ...listHolds(state, "startOperation", { nowMs }).flatMap(({ kind, blocker }) =>
-      show(blocker, commands[kind])
-    ),
+    ...listHolds(state, "startOperation", { nowMs }).flatMap(({ blocker }) => show(blocker)),
     ...(state.rollouts?.paused ?? []).flatMap(({ rollout, pause }) =>
-      pause
-        ? show(
-          RolloutReason.RolloutPaused(rollout, ...detailsOf(pause)),
-          resume(`${cluster}/${rollout}`),
-        )
-        : []
+      pause ? show(RolloutReason.RolloutPaused(rollout, ...detailsOf(pause)), { rollout }) : []
     ),
-    ...(state.stops ?? []).flatMap(({ upgrade, reason }) =>
-      show(reason, resume(`fleet/${upgrade}`))
-    ),
+    ...(state.stops ?? []).flatMap(({ upgrade, reason }) => show(reason, { upgrade })),
   ];
 }

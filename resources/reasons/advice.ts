@@ -21,7 +21,9 @@ export interface DeclaredRemedy {
   readonly advisor?: AdvisorName;
   /** It is left out if an advisor has found a step. */
   readonly isFallback?: boolean;
-  /** The one case of a doctor's finding to which it applies. */
+  /** Only `batuta check` prints it, in place of the remedies that need a server. */
+  readonly isStandalone?: boolean;
+  /** The one case of a finding to which it applies. */
   readonly when?: string;
 }
 
@@ -36,6 +38,11 @@ export function run(description: string, command: string, loss: Loss = NO_LOSS):
 /** A manual step for a state in which no fitted remedy applies. */
 export function otherwise(description: string, command = ""): DeclaredRemedy {
   return { description, command, isFallback: true };
+}
+
+/** A step for a cluster that no server manages. */
+export function standalone(description: string, when?: string): DeclaredRemedy {
+  return { description, isStandalone: true, ...when && { when } };
 }
 
 /** The loss of ending a hold. */

@@ -7,6 +7,7 @@ import { ServerReason } from "./server.ts";
 import { EngineReason } from "../../lib/cosi/reasons.ts";
 import type { Advice } from "./advice.ts";
 import { BackupReason } from "./backup.ts";
+import { CheckReason } from "./check.ts";
 import { ClusterReason } from "./cluster.ts";
 import { ConfigReason } from "./config.ts";
 import { DoctorReason } from "./doctor.ts";
@@ -64,6 +65,7 @@ export const REASON_AREAS: readonly ReasonArea[] = [
   area("Git sources", GitSourceReason),
   area("Booting without the server", IndependenceReason),
   area("Findings of the doctor", DoctorReason),
+  area("Findings of batuta check", CheckReason),
   area("Lost contact, and faults of the server", ServerReason),
   area("Storage and load of the server", StorageReason),
   area("Any resource", ResourceReason),

@@ -57,6 +57,8 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     UpgradeWaitsForOtherOperation WaitingForRestoreCheck`,
   actionRequired: `
     MembersNotReadopted InstallationNotConfirmed EtcdNotFoundAfterRestore
+    NodeUnreachable EtcdUnavailable EtcdMemberDown EtcdNotRedundant StorageDegraded OtherSecrets
+    FileWithoutNode InstallerImage EtcdVersionChanges UnknownFlag UpgradeFirst
     MachineKeepsRestarting ConnectionUnstable
     NodePressure TalosDiagnostic VolumeFailed BootWaitsForService VarFillingUp
     EtcdPeerAddressChanged TalosVersionDiffers ControlPlaneOnDHCP InstallImagePinned
@@ -177,7 +179,11 @@ Deno.test("every code is declared once and is documented", () => {
     for (const sentence of [description, adviceOf(code)]) match(sentence, /\.$/, code);
     const remedies = declaredRemedies(code);
     for (const { command = "" } of remedies) {
-      doesNotMatch(command, /<(?!(?:machine|name|cluster|configpatch|upgrade)>)|["']/, code);
+      doesNotMatch(
+        command,
+        /<(?!(?:machine|name|cluster|configpatch|rollout|upgrade)>)|["']/,
+        code,
+      );
     }
     const fallback = remedies.findIndex(({ isFallback }) => isFallback);
     ok(fallback < 0 || fallback > remedies.findLastIndex(({ advisor }) => advisor), code);

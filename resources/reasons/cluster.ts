@@ -4,7 +4,11 @@
 
 import { about, defineReasons } from "../../lib/base/reason.ts";
 import { Fitted } from "./fitted_remedies.ts";
-import { otherwise } from "./advice.ts";
+import { otherwise, standalone } from "./advice.ts";
+
+const READ_API_SERVER_LOG = standalone(
+  'Find its container with "talosctl containers -k", and read its log. If it runs, pass a --kubeconfig with an address that this host can reach.',
+);
 
 /** Reasons about the life cycle of clusters and machine sets. */
 export const ClusterReason = defineReasons({
@@ -109,6 +113,7 @@ export const ClusterReason = defineReasons({
     message: (detail = "") => `the Kubernetes API is not ready${detail && `: ${detail}`}`,
     description: "The Kubernetes API server does not answer on one or more control plane machines.",
     outlook: "Batuta continues when the Kubernetes API is ready.",
+    remedies: [READ_API_SERVER_LOG],
   },
   KubernetesAPIDown: {
     severity: "blocked",
@@ -121,6 +126,7 @@ export const ClusterReason = defineReasons({
         "Check the control plane machines, their etcd members and their API servers.",
         "batuta ctl cluster status <cluster>",
       ),
+      READ_API_SERVER_LOG,
     ],
   },
   DuplicateHostname: {

@@ -14,17 +14,18 @@ export interface Values {
   readonly machine?: string | undefined;
   /** The host name, for programs that know no UUIDs. */
   readonly name?: string | undefined;
+  readonly rollout?: string | undefined;
   readonly upgrade?: string | undefined;
   readonly configpatch?: string | undefined;
 }
 
 const PLACEHOLDER = /<(\w+)>/g;
 
-/** The remedies of a code, in the order of its declaration. */
-export function declaredRemedies(code: string): DeclaredRemedy[] {
-  return (findReason(code)?.remedies ?? []).map((each) =>
-    typeof each === "string" ? { description: each } : each
-  );
+/** The remedies of a code in the order of its declaration, with a server or else without one. */
+export function declaredRemedies(code: string, isStandalone = false): DeclaredRemedy[] {
+  return (findReason(code)?.remedies ?? [])
+    .map((each): DeclaredRemedy => typeof each === "string" ? { description: each } : each)
+    .filter((each) => (each.isStandalone ?? false) === isStandalone);
 }
 
 /** A remedy whose command lacks a value becomes a manual step without a command. */

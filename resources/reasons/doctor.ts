@@ -3,14 +3,15 @@
 /** What `batuta ctl doctor` finds on a server that works, but is not prepared for a failure. @module */
 
 import { defineReasons } from "../../lib/base/reason.ts";
-import { type Advice, RENEW_CERTIFICATE, run } from "./advice.ts";
+import { type Advice, RENEW_CERTIFICATE, run, standalone } from "./advice.ts";
 
 const SET_BUCKET: Advice = {
   description: "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and choose a bucket.",
   command: "batuta ctl backup bucket BUCKET --s3-endpoint URL",
 };
 
-function finding(description: string, ...remedies: [Advice, ...Advice[]]) {
+/** Declares a finding, whose message the caller writes. */
+export function finding(description: string, ...remedies: [Advice, ...Advice[]]) {
   return {
     severity: "actionRequired",
     message: (detail: string) => detail,
@@ -63,6 +64,11 @@ export const DoctorReason = defineReasons({
       when: "api_ca",
     },
     ...RENEW_CERTIFICATE.map((description) => ({ description, when: "tls_certificate" })),
+    standalone('Issue another with "talosctl config new".', "talosconfig"),
+    standalone('Issue another with "talosctl kubeconfig".', "kubeconfig"),
+    standalone('Rotate it with "talosctl rotate-ca".', "renewable"),
+    standalone("Plan its replacement in time: talosctl cannot rotate this CA.", "cluster_ca"),
+    standalone("Check the node's clock, and reboot the node.", "api_server"),
   ),
   AccessOrphaned: finding(
     "An access rule, a token or a secret names an account or a cluster that does not exist.",

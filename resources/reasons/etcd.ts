@@ -4,7 +4,7 @@
 
 import { about, defineReasons } from "../../lib/base/reason.ts";
 import { Fitted } from "./fitted_remedies.ts";
-import { FREE_DISK, otherwise } from "./advice.ts";
+import { FREE_DISK, otherwise, standalone } from "./advice.ts";
 
 /** Reasons of etcd membership and quorum checks. */
 export const EtcdReason = defineReasons({
@@ -21,6 +21,9 @@ export const EtcdReason = defineReasons({
       Fitted.regainQuorum,
       otherwise(
         "Bring back the control planes that are down. Keep every one that still runs: it has the data.",
+      ),
+      standalone(
+        "Bring back the other control planes, or the network between them. Keep every one that still runs: it has the data.",
       ),
     ],
   },

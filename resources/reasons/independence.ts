@@ -3,7 +3,7 @@
 /** Why a cluster does not boot without the server, or runs on a clock that may be wrong. @module */
 
 import { defineReasons } from "../../lib/base/reason.ts";
-import { run } from "./advice.ts";
+import { run, standalone } from "./advice.ts";
 
 /** Only `ClockUnconfirmed` is a controller's wait. The others make up a cluster's verdict. */
 export const IndependenceReason = defineReasons({
@@ -54,6 +54,9 @@ export const IndependenceReason = defineReasons({
         "Give the workers the addresses of all control planes; nothing reboots. A VIP on all control planes works too.",
         "batuta ctl cluster set <cluster> --control-plane-endpoint server --boot-without-server on",
       ),
+      standalone(
+        "Without that node, clients lose the Kubernetes API, and workers boot only with discovery. Use a VIP or a load balancer.",
+      ),
     ],
   },
   EndpointLacksControlPlanes: {
@@ -92,6 +95,9 @@ export const IndependenceReason = defineReasons({
       run(
         "Limit the wait; nothing reboots. If a patch sets `bootTimeout`, shorten it there.",
         "batuta ctl cluster set <cluster> --boot-without-server on",
+      ),
+      standalone(
+        "If the nodes have battery-backed clocks, set bootTimeout in machine.time or TimeSyncConfig, for example to 2m.",
       ),
     ],
   },

@@ -4,7 +4,7 @@
 
 import { defineReasons } from "../../lib/base/reason.ts";
 import { Fitted } from "./fitted_remedies.ts";
-import { FIX_COMPONENT, otherwise } from "./advice.ts";
+import { FIX_COMPONENT, otherwise, standalone } from "./advice.ts";
 
 /** Reasons about the connection and the boot stage of a machine. */
 export const MachineReason = defineReasons({
@@ -77,6 +77,7 @@ export const MachineReason = defineReasons({
       Fitted.repairMachines,
       Fitted.continueReplacement,
       FIX_COMPONENT,
+      standalone('If this lasts, read "talosctl dmesg" and "talosctl services".'),
     ],
   },
   CNIMissing: {

@@ -54,7 +54,14 @@ export const RolloutReason = defineReasons({
         "rollout",
       ),
     description: "An operator paused one rollout. No further machine gets its change.",
-    remedies: [Fitted.resumeRollouts],
+    remedies: [{
+      ...Fitted.resumeRollouts,
+      ...run(
+        "Resume the rollout.",
+        "batuta ctl rollout resume <cluster>/<rollout>",
+        lifting("its pause"),
+      ),
+    }],
   },
   OutsideMaintenanceWindow: {
     severity: "blocked",

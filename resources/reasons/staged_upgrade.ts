@@ -7,6 +7,13 @@ import { describePause, type PauseDetails } from "./rollout.ts";
 import { Fitted } from "./fitted_remedies.ts";
 import { lifting, otherwise, run } from "./advice.ts";
 
+const RESUME = {
+  ...Fitted.resumeStagedUpgrade,
+  action: "command",
+  command: "batuta ctl rollout resume fleet/<upgrade>",
+  loss: lifting("its stop"),
+} as const;
+
 /** Reasons of staged upgrades. */
 export const StagedUpgradeReason = defineReasons({
   StagedUpgradeInProgress: {
@@ -84,13 +91,13 @@ export const StagedUpgradeReason = defineReasons({
       (pause ? `is ${describePause(...pause)}` : "has failed in another cluster"),
     description: "The machine's cluster was in the middle of a staged upgrade when that was " +
       "paused, or failed elsewhere. No further machine gets its change.",
-    remedies: [Fitted.resumeStagedUpgrade, otherwise("Resume, undo or skip the staged upgrade.")],
+    remedies: [RESUME, otherwise("Resume, undo or skip the staged upgrade.")],
   },
   StagedUpgradePaused: {
     severity: "blocked",
     message: (...details: PauseDetails) => describePause(...details),
     description: "The staged upgrade starts no further step, and changes no further machine.",
-    remedies: [Fitted.resumeStagedUpgrade, {
+    remedies: [RESUME, {
       description: "If its StagedUpgradeConfig sets `spec.paused`, remove that.",
       loss: lifting("its pause"),
     }],
@@ -106,7 +113,7 @@ export const StagedUpgradeReason = defineReasons({
     message: (detail: string) => detail,
     description: "The canary has failed, or more clusters than the failure budget allows.",
     remedies: [
-      Fitted.resumeStagedUpgrade,
+      RESUME,
       run("Undo the staged upgrade.", "batuta ctl rollout undo fleet/<upgrade>", {
         loss: "change",
         loses: "that change, in every cluster that has it",

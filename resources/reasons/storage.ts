@@ -11,7 +11,9 @@ export const StorageReason = defineReasons({
     message: (error: string) => `the server cannot write its state: ${error}`,
     description: "Changes and new machines are refused, and running operations wait. " +
       "The tunnel, the proxies, the KMS, the load balancers and reads keep working.",
-    remedies: ["Fix the cause that the error names. The server continues by itself."],
+    remedies: [
+      "Fix the cause that the error names. The server continues by itself. Avoid a restart, because the state store may not open again.",
+    ],
   },
   AuditLogNotWritable: {
     severity: "actionRequired",
@@ -34,7 +36,7 @@ export const StorageReason = defineReasons({
     description: "The server gets too little CPU time for its work. It keeps its machines, " +
       "and admits new ones slowly. Its own delay counts toward no timeout, so failures are found later.",
     remedies: [
-      "Give the server more CPU time or memory, or move clusters to another server. " +
+      "Give the server more CPU time or memory: look for a CPU limit, swapping and other programs. Or move clusters to another server. " +
       "Do not restart it: reconnecting adds work.",
     ],
   },

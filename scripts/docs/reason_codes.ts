@@ -22,14 +22,17 @@ const VALUES = {
   cluster: "CLUSTER",
   machine: "MACHINE",
   name: "NODE",
+  rollout: "ROLLOUT",
   upgrade: "NAME",
   configpatch: "PATCH",
 };
 
 function listRemedies(reason: string): string[] {
-  const items = declaredRemedies(reason).map((declared) => {
+  const items = [...declaredRemedies(reason), ...declaredRemedies(reason, true)].map((declared) => {
     const { description, command, loss, loses } = fillIn(declared, VALUES);
-    return `- ${prose(description)}${command && ` ${code(command)}`}` +
+    return `- ${declared.isStandalone ? "Without a server: " : ""}${prose(description)}${
+      command && ` ${code(command)}`
+    }` +
       (loss === "none" ? "" : ` Loses: ${prose(loses)}.`);
   });
   return items.length === 0 ? [] : [items.join("\n")];

@@ -6,8 +6,7 @@ import { isLowerVersion, parseVersion, versionOfImage } from "../../../lib/lang/
 import { installerOf } from "../../../talos/config/adoption/findings.ts";
 import { type ConfigModel, encodeConfig, loadConfig } from "../../../talos/config/config_load.ts";
 import { inOrderOf } from "../../../talos/config/document_order.ts";
-import { MAIN_KIND } from "../../../talos/config/schema/schema.ts";
-import { validateConfig } from "../../../talos/config/validate/validate.ts";
+import { listConfigErrors } from "../../../talos/config/validate/validate.ts";
 import type { LiveNode } from "../live_cluster.ts";
 import { type CheckLine, linesOf } from "../report.ts";
 
@@ -47,16 +46,6 @@ export function installerVersionOf(
   return parseVersion(version ?? "")?.major === 1 ? version : undefined;
 }
 
-/** An installed node needs no install section, which the mode `metal` requires. */
-export function errorsOf(config: string, talosVersion: string): string[] {
-  return validateConfig(config, { talosVersion, mode: "cloud" })
-    .filter(({ severity }) => severity === "error")
-    .map(({ document, path, message }) => {
-      const place = [document === MAIN_KIND ? "" : document, path].filter(Boolean).join(".");
-      return place === "" ? message : `${place}: ${message}`;
-    });
-}
-
 /** Talos's message for unknown keys quotes their values, which may be misplaced secrets. */
 export function invalid(message: string): CheckLine[] {
   const [first, ...quoted] = message.split("\n");
@@ -94,9 +83,9 @@ export function announcedUpgrade(
 export function withConfig(node: KnownNode, text: string, target: string | undefined): ChangedNode {
   if (text === node.config && target === undefined) return unchanged(node, target);
   const newErrorsOn = (version: string): string[] => {
-    const errors = new Set(errorsOf(text, version));
+    const errors = new Set(listConfigErrors(text, version));
     if (errors.size === 0) return [];
-    return [...errors.difference(new Set(errorsOf(node.config, node.talosVersion)))];
+    return [...errors.difference(new Set(listConfigErrors(node.config, node.talosVersion)))];
   };
   const errors = newErrorsOn(target ?? node.talosVersion);
   if (errors.length > 0) return unchanged(node, target, errors.flatMap(invalid));

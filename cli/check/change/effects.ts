@@ -15,7 +15,15 @@ import {
 } from "../../../talos/config/effects/settings.ts";
 import { nameSettings, WHEN } from "../../../talos/config/effects/warnings.ts";
 import { listedNames } from "../../../lib/base/words.ts";
-import { type CheckLine, linesOf, NEEDS_NEWER_BATUTA, notChecked } from "../report.ts";
+import { CheckReason } from "../../../resources/reasons/check.ts";
+import {
+  type CheckLine,
+  lineOf,
+  lineOfReason,
+  linesOf,
+  NEEDS_NEWER_BATUTA,
+  notChecked,
+} from "../report.ts";
 import type { ChangedNode } from "./changed_node.ts";
 import { checkIdentity } from "./identity.ts";
 
@@ -82,12 +90,14 @@ export function describeEffects(node: ChangedNode, risks: readonly Risk[]): Chec
   const unknown = changes.filter(({ effect }) => effect.isRebootUnknown);
   return [
     ...identity,
-    ...linesOf(
-      "warning",
-      "UpgradeFirst",
-      refusal && `Talos ${talosVersion} refuses the configuration (${refusal})`,
-      `Upgrade to Talos ${target} before you apply it.`,
-    ),
+    ...refusal === undefined ? [] : [
+      lineOfReason(
+        "warning",
+        CheckReason.UpgradeFirst(
+          `Talos ${talosVersion} refuses the configuration (${refusal}), and ${target} accepts it`,
+        ),
+      ),
+    ],
     ...reboot !== undefined ? linesOf("warning", "RebootRequired", reboot) : unknown.length > 0
       ? [
         notChecked(
@@ -95,12 +105,11 @@ export function describeEffects(node: ChangedNode, risks: readonly Risk[]): Chec
           NEEDS_NEWER_BATUTA,
         ),
       ]
-      : linesOf(
+      : [lineOf(
         "info",
-        "NoReboot",
-        `Talos accepts ${subjectOf(changes)} without a reboot`,
+        { code: "NoReboot", message: `Talos accepts ${subjectOf(changes)} without a reboot` },
         changes.some(({ effect }) => effect.isTried) ? TRY_FIRST : "",
-      ),
+      )],
     ...describeDelays(changes, reboot !== undefined),
   ];
 }

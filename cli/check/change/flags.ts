@@ -10,7 +10,8 @@ import {
   SCHEDULER_FLAGS,
 } from "../../../talos/config/flag_names.ts";
 import { settingsOf } from "../../../talos/config/kubernetes_components.ts";
-import { type CheckLine, linesOf } from "../report.ts";
+import { CheckReason } from "../../../resources/reasons/check.ts";
+import { type CheckLine, lineOfReason } from "../report.ts";
 import type { ChangedNode } from "./changed_node.ts";
 
 const KNOWN = [
@@ -32,14 +33,16 @@ export function checkFlags({ config, wanted, role }: ChangedNode): CheckLine[] {
         .filter((flag) =>
           !isDisabled && !old.flags.has(flag) && !known.has(flag.replaceAll("_", "-"))
         )
-        .flatMap((flag) =>
-          linesOf(
+        .flatMap((
+          flag,
+        ) => [
+          lineOfReason(
             "warning",
-            "UnknownFlag",
-            `${name} 1.34 has no flag --${flag}, and exits on a flag that it does not know`,
-            "Check that your version of Kubernetes has it.",
-          )
-        );
+            CheckReason.UnknownFlag(
+              `${name} 1.34 has no flag --${flag}, and exits on a flag that it does not know`,
+            ),
+          ),
+        ]);
     },
   );
 }

@@ -2,6 +2,7 @@
 
 /** Previews a proposed change: first its configurations, then Talos, then Kubernetes. @module */
 
+import { listConfigErrors } from "../../../talos/config/validate/validate.ts";
 import { encodeConfig, loadConfig } from "../../../talos/config/config_load.ts";
 import { diffMasked } from "../../../talos/config/mask.ts";
 import type { LiveCluster } from "../live_cluster.ts";
@@ -9,13 +10,7 @@ import { whyConfigUnread } from "../node_config.ts";
 import { pairWithFiles } from "../rendered/pairs.ts";
 import { type CheckLine, linesOf, type NodeDiff, notChecked, onEachNode } from "../report.ts";
 import { concealedConfig, writeOnlyValuesOf } from "../secrets.ts";
-import {
-  type ChangedNode,
-  errorsOf,
-  type KnownNode,
-  sortedLike,
-  unchanged,
-} from "./changed_node.ts";
+import { type ChangedNode, type KnownNode, sortedLike, unchanged } from "./changed_node.ts";
 import { identityOf, writtenValuesOf } from "./identity.ts";
 import { withPatches } from "./patches.ts";
 import type { Proposal } from "./proposal.ts";
@@ -62,7 +57,7 @@ function listDiffs(nodes: readonly ChangedNode[], { kubernetes, secrets }: Propo
 function whyUnread(node: KnownNode): string | undefined {
   const cause = whyConfigUnread(node);
   if (cause === undefined || node.live !== undefined) return cause;
-  return `the base is invalid: ${errorsOf(node.config, node.talosVersion)[0] ?? cause}`;
+  return `the base is invalid: ${listConfigErrors(node.config, node.talosVersion)[0] ?? cause}`;
 }
 
 function changeNodes(

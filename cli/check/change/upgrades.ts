@@ -18,10 +18,12 @@ import { readPlacementNode } from "../../../adapters/kubernetes/placement_object
 import { reportImageRisks } from "./image.ts";
 import { type ChangedNode } from "./changed_node.ts";
 import { type LiveCluster, type LiveNode } from "../live_cluster.ts";
+import { CheckReason } from "../../../resources/reasons/check.ts";
 import {
   attemptCheck,
   type CheckLine,
   lineOf,
+  lineOfReason,
   linesOf,
   notChecked,
   onEachNode,
@@ -95,12 +97,14 @@ function checkDowngrade(
 function checkInstaller(config: string, target: string): CheckLine[] {
   const isGone = talosMinor(target) >= 14 &&
     installerOf(parseDocuments(config)).startsWith("ghcr.io/siderolabs/installer");
-  return !isGone ? [] : linesOf(
-    "warning",
-    "InstallerImage",
-    "ghcr.io/siderolabs/installer is not published for Talos 1.14 and later",
-    "Use an installer of the Image Factory.",
-  );
+  return !isGone ? [] : [
+    lineOfReason(
+      "warning",
+      CheckReason.InstallerImage(
+        "ghcr.io/siderolabs/installer is not published for Talos 1.14 and later",
+      ),
+    ),
+  ];
 }
 
 /** The user chooses the installer, so the report can only name what that image must keep. */
@@ -149,12 +153,14 @@ function reportTalosVersion(
           `the node reboots from Talos ${talos} into ${target}`,
         ),
         ...hasOtherEtcd
-          ? linesOf(
-            "warning",
-            "EtcdVersionChanges",
-            "etcd may get another minor version, and an older etcd does not start on newer data",
-            "Take an etcd snapshot first.",
-          )
+          ? [
+            lineOfReason(
+              "warning",
+              CheckReason.EtcdVersionChanges(
+                "etcd may get another minor version, and an older etcd does not start on newer data",
+              ),
+            ),
+          ]
           : [],
         ...checkInstaller(node.wanted, target),
         ...live ? reportImageRisks(live, node.wanted, target) : [],

@@ -2,10 +2,11 @@
 
 /** `batuta check --base`: compares two renderings, and calls no cluster. @module */
 
+import { listConfigErrors } from "../../../talos/config/validate/validate.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { isLowerVersion } from "../../../lib/lang/version.ts";
 import { SCHEMA_VERSION } from "../../../talos/config/schema/schema.ts";
-import { errorsOf, installerVersionOf, invalid } from "../change/changed_node.ts";
+import { installerVersionOf, invalid } from "../change/changed_node.ts";
 import { previewChange } from "../change/preview.ts";
 import type { Proposal } from "../change/proposal.ts";
 import { assembleReport } from "../assemble.ts";
@@ -27,9 +28,9 @@ function describeVersion({ file, talosVersion }: MatchedNode): CheckLine[] {
 
 /** The errors that a newer Talos would not report. The preview omits those that the base has too. */
 function findTooNew({ config, talosVersion }: MatchedNode): CheckLine[] {
-  const errors = new Set(errorsOf(config, talosVersion));
+  const errors = new Set(listConfigErrors(config, talosVersion));
   if (errors.size === 0) return [];
-  return [...errors.difference(new Set(errorsOf(config, SCHEMA_VERSION)))].flatMap(invalid);
+  return [...errors.difference(new Set(listConfigErrors(config, SCHEMA_VERSION)))].flatMap(invalid);
 }
 
 /** A file is broken if it was a configuration in the base, and is not if it was the same there. */

@@ -2,12 +2,12 @@
 
 /** Gives each node its rendered file, and reports the files and nodes that are left over. @module */
 
+import { listConfigErrors } from "../../../talos/config/validate/validate.ts";
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import {
   announcedUpgrade,
   type ChangedNode,
-  errorsOf,
   installerVersionOf,
   invalid,
   type KnownNode,
@@ -15,7 +15,8 @@ import {
 } from "../change/changed_node.ts";
 import { identityOf, withKeysOf } from "../change/identity.ts";
 import { whyConfigUnread } from "../node_config.ts";
-import { type CheckLine, linesOf, notChecked, onEachNode } from "../report.ts";
+import { CheckReason } from "../../../resources/reasons/check.ts";
+import { type CheckLine, lineOfReason, linesOf, notChecked, onEachNode } from "../report.ts";
 import type { RenderedFile, Rendering } from "./files.ts";
 import { type MatchedNode, matchFiles } from "./match.ts";
 import { nodeOfFile } from "./node_of_file.ts";
@@ -49,7 +50,7 @@ function attempt<T>(read: () => T): T | CodedError {
 
 /** Validation names more mistakes than the loader, and quotes no values. */
 function refusalsOf(file: RenderedFile, version: string, error?: CodedError): CheckLine[] {
-  const errors = errorsOf(file.text, version);
+  const errors = listConfigErrors(file.text, version);
   return (errors.length > 0 || !error ? errors : [formatError(error)]).flatMap(invalid);
 }
 
@@ -72,22 +73,26 @@ function newNodeOf(file: RenderedFile, version: string): ChangedNode {
 
 function describeKeys({ live, hasOtherKeys, isStray, isNew }: PairedNode): CheckLine[] {
   if (isStray && live === undefined && (hasOtherKeys || isNew)) {
-    return linesOf(
-      "serious",
-      "OtherSecrets",
-      `${OTHER_KEYS} the rest of the cluster: such a node cannot be a member`,
-      "Render all files with the same secrets.",
-    );
+    return [
+      lineOfReason(
+        "serious",
+        CheckReason.OtherSecrets(
+          `${OTHER_KEYS} the rest of the cluster: such a node cannot be a member`,
+        ),
+      ),
+    ];
   }
   if (!hasOtherKeys) return [];
   return live === undefined
     ? [notChecked("secrets", `${OTHER_KEYS} the base, so they count as generated anew`)]
-    : linesOf(
-      "serious",
-      "OtherSecrets",
-      `${OTHER_KEYS} the nodes: applying them would cut the nodes off from the cluster`,
-      "Render with this cluster's secrets, or choose its context. --base needs no secrets.",
-    );
+    : [
+      lineOfReason(
+        "serious",
+        CheckReason.OtherSecrets(
+          `${OTHER_KEYS} the nodes: applying them would cut the nodes off from the cluster`,
+        ),
+      ),
+    ];
 }
 
 /** @throws CodedError `invalidArgument` if no file belongs to any node. */
@@ -128,13 +133,17 @@ export function pairWithFiles(
   const lines = [
     ...unreadable.flatMap(({ problem }) => invalid(problem)),
     ...onEachNode([...nodes, ...added], describeKeys),
-    ...onEachNode(added, () =>
-      linesOf(
-        "warning",
-        "FileWithoutNode",
-        "no node is left for the file, so it is checked as a new node",
-        "If its node exists, name the file after that node's host name or address.",
-      )),
+    ...onEachNode(
+      added,
+      () => [
+        lineOfReason(
+          "warning",
+          CheckReason.FileWithoutNode(
+            "no node is left for the file, so it is checked as a new node",
+          ),
+        ),
+      ],
+    ),
     ...onEachNode(
       known.filter((node) => !matches.has(node)),
       () => linesOf(hasFolder ? "warning" : "info", "NodeWithoutFile", "no file is for the node"),

@@ -4,7 +4,7 @@
 
 import { X509Certificate } from "node:crypto";
 import { type LiveCluster, type LiveNode, NODE_ANSWER_MS } from "../live_cluster.ts";
-import { type CheckLine, lineOf, notChecked, orPassed } from "../report.ts";
+import { type CheckLine, lineOfReason, notChecked, orPassed } from "../report.ts";
 import { type KubernetesAccess } from "../../ctl/adoption/kubernetes_client.ts";
 import { mapNodes } from "../../ctl/adoption/nodes.ts";
 import {
@@ -28,21 +28,22 @@ interface ClientFiles {
 
 interface Certificate extends Pick<Expiry, "kind" | "name"> {
   readonly pem: string | undefined;
-  readonly nextStep: string;
+  /** Selects the remedy. */
+  readonly when: string;
   /** Why it was not read. */
   readonly error?: string;
 }
 
-function leaf(name: string, pem: string | undefined, nextStep: string): Certificate {
-  return { kind: "tls_certificate", name, pem, nextStep };
+function leaf(name: string, pem: string | undefined, when: string): Certificate {
+  return { kind: "tls_certificate", name, pem, when };
 }
 
 function authority(
   name: string,
   pem: string | undefined,
-  nextStep = 'Rotate it with "talosctl rotate-ca".',
+  when = "renewable",
 ): Certificate {
-  return { kind: "cluster_ca", name: `the ${name} CA`, pem, nextStep };
+  return { kind: "cluster_ca", name: `the ${name} CA`, pem, when };
 }
 
 /** The handshake sends no credentials, and must also succeed with an expired certificate. */
@@ -51,7 +52,7 @@ async function readServingCertificate({ name, address, config }: LiveNode): Prom
   const certificate = leaf(
     `the API server's certificate on ${name}`,
     undefined,
-    "Check the node's clock, and reboot the node.",
+    "api_server",
   );
   try {
     const socket = await dialTcp({
@@ -82,11 +83,10 @@ function expiryOf(pem = ""): number {
 
 function listAuthorities(config: string): Certificate[] {
   const { kubernetesCa, etcdCa, aggregatorCa } = configFacts(parseDocuments(config));
-  const byHand = "Plan its replacement in time: talosctl cannot rotate this CA.";
   return [
     authority("Kubernetes", kubernetesCa?.crt),
-    authority("etcd", etcdCa?.crt, byHand),
-    authority("aggregator", aggregatorCa?.crt, byHand),
+    authority("etcd", etcdCa?.crt, "cluster_ca"),
+    authority("aggregator", aggregatorCa?.crt, "cluster_ca"),
   ];
 }
 
@@ -97,13 +97,13 @@ export async function reportCertificates(
 ): Promise<CheckLine[]> {
   const config = controlPlanes[0]?.config;
   const all = [
-    leaf("the talosconfig's certificate", crt, 'Issue another with "talosctl config new".'),
+    leaf("the talosconfig's certificate", crt, "talosconfig"),
     ...kubeconfig?.tls.cert
       ? [
         leaf(
           "the kubeconfig's certificate",
           kubeconfig.tls.cert,
-          'Issue another with "talosctl kubeconfig".',
+          "kubeconfig",
         ),
       ]
       : [],
@@ -117,10 +117,10 @@ export async function reportCertificates(
   );
   const expiring = read.flatMap((each) =>
     expiryFindings([each], nowMs).map(({ message }) =>
-      lineOf(
+      lineOfReason(
         isExpiryUrgent(each, nowMs) ? "serious" : "warning",
         DoctorReason.CredentialExpiring(`${each.name} ${message}`),
-        each.nextStep,
+        each.when,
       )
     )
   );

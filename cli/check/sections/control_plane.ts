@@ -4,11 +4,11 @@
 
 import { lacksControlPlanes, type LiveCluster, type LiveNode } from "../live_cluster.ts";
 import { apiServersOf } from "../node_config.ts";
+import { CheckReason } from "../../../resources/reasons/check.ts";
 import {
   type CheckLine,
   lineOf,
   lineOfReason,
-  linesOf,
   NEEDS_ADMIN,
   notChecked,
   onEachNode,
@@ -27,12 +27,12 @@ function checkQuorum({ etcd, controlPlanes }: LiveCluster): readonly CheckLine[]
   const voters = etcd.members.filter(({ isLearner }) => !isLearner).length;
   if (faultTolerance(voters) === 0) {
     const members = voters === 1 ? "the only etcd member" : "either of the two etcd members";
-    return linesOf(
-      "warning",
-      "EtcdNotRedundant",
-      `the Kubernetes API stops without ${members}`,
-      "Run three control planes, or keep recent etcd snapshots outside the cluster.",
-    );
+    return [
+      lineOfReason(
+        "warning",
+        CheckReason.EtcdNotRedundant(`the Kubernetes API stops without ${members}`),
+      ),
+    ];
   }
   // The section on etcd has the alarm, which is the cause.
   const alarms = [...etcd.statuses?.values() ?? []].flatMap(({ alarms = [] }) => alarms);
@@ -63,12 +63,10 @@ function checkEndpoint({ config }: LiveNode, { controlPlanes }: LiveCluster): re
     reasons.flatMap((reason) => {
       switch (reason.code) {
         case EndpointIsOneControlPlane.code:
-          return linesOf(
-            "warning",
-            reason.code,
-            `${endpoint} leads to only one control plane`,
-            "Without that node, clients lose the Kubernetes API, and workers boot only with discovery. Use a VIP or a load balancer.",
-          );
+          return lineOfReason("warning", {
+            ...reason,
+            message: `${endpoint} leads to only one control plane`,
+          });
         case EndpointNotVerified.code:
           return notChecked(
             endpoint,

@@ -5,9 +5,11 @@
 import { noneIfNotFound, withFallback } from "../../../adapters/kubernetes/collections.ts";
 import { isEvictedByDrain, matchesNodeTerm } from "../../../adapters/kubernetes/objects.ts";
 import { type LiveCluster } from "../live_cluster.ts";
+import { CheckReason } from "../../../resources/reasons/check.ts";
 import {
   attemptCheck,
   type CheckLine,
+  lineOfReason,
   linesOf,
   notChecked,
   onEachNode,
@@ -132,12 +134,9 @@ async function checkStorage({ list }: LiveCluster, nowMs: number): Promise<Check
           sinceMs: 0,
         });
         return orPassed(
-          linesOf(
-            "serious",
-            "StorageDegraded",
-            failure && `${check.name}: ${failure}`,
-            "Restore the replicas before a node goes down.",
-          ),
+          failure === undefined
+            ? []
+            : [lineOfReason("serious", CheckReason.StorageDegraded(`${check.name}: ${failure}`))],
           `${check.name} has all its configured replicas`,
         );
       }),

@@ -5,6 +5,7 @@
 import { EtcdAlarmSchema, EtcdDatabaseSchema } from "../../../proto/gen/batuta/etcd_database_pb.ts";
 import { create } from "@bufbuild/protobuf";
 import { isMemberOn, type LiveCluster, silentMembersOf } from "../live_cluster.ts";
+import { CheckReason } from "../../../resources/reasons/check.ts";
 import {
   type CheckLine,
   lineOfReason,
@@ -24,12 +25,9 @@ import { formatSize } from "../../../lib/lang/size.ts";
 export function reportEtcd(cluster: LiveCluster): readonly CheckLine[] {
   const { etcd, controlPlanes, isAdmin } = cluster;
   if (typeof etcd === "string") {
-    return controlPlanes.length === 0 ? [notChecked("size and alarms", etcd)] : linesOf(
-      "serious",
-      "EtcdUnavailable",
-      etcd,
-      'Read "talosctl logs etcd" on the control planes.',
-    );
+    return controlPlanes.length === 0
+      ? [notChecked("size and alarms", etcd)]
+      : [lineOfReason("serious", CheckReason.EtcdUnavailable(etcd))];
   }
   const statuses = [...etcd.statuses?.values() ?? []];
   const nodeOf = (id: bigint): string => etcd.alive.get(id)?.machineId ?? "";
@@ -64,14 +62,12 @@ export function reportEtcd(cluster: LiveCluster): readonly CheckLine[] {
     !silent.some((node) => isMemberOn(member, node))
   );
   return [
-    ...lost.flatMap((member) =>
-      linesOf(
+    ...lost.map((member) =>
+      lineOfReason(
         "serious",
-        "EtcdMemberDown",
-        `the member ${memberName(member)} does not answer`,
-        `Bring its node back. If the node is gone for good, run "talosctl etcd remove-member ${
-          memberHex(member.id)
-        }".`,
+        CheckReason.EtcdMemberDown(
+          `the member ${memberName(member)} does not answer`,
+        ),
       )
     ),
     ...onEachNode(

@@ -14,10 +14,10 @@ import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { LastingReason } from "../../../resources/reasons/lasting.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { type LiveCluster, type LiveNode } from "../live_cluster.ts";
+import { CheckReason } from "../../../resources/reasons/check.ts";
 import {
   attemptCheck,
   type CheckLine,
-  lineOf,
   lineOfReason,
   linesOf,
   notChecked,
@@ -42,23 +42,17 @@ async function checkRegistered({ nodes, list }: LiveCluster): Promise<CheckLine[
 function checkReadiness({ status }: LiveNode): CheckLine[] {
   const reason = whyReportedUnready(status);
   if (reason === undefined) return [];
-  return [
-    reason.code === MachineReason.MachineNotReady.code
-      ? lineOfReason("serious", MachineReason.MachineUnhealthy(reason.message))
-      : lineOf("serious", reason, 'If this lasts, read "talosctl dmesg" and "talosctl services".'),
-  ];
+  const unhealthy = lineOfReason("serious", MachineReason.MachineUnhealthy(reason.message));
+  const isInTransition = reason.code !== MachineReason.MachineNotReady.code;
+  return [isInTransition ? { ...unhealthy, code: reason.code } : unhealthy];
 }
 
 /** It comes first, because the advice for an unhealthy node would destroy etcd's last copy. */
 function checkQuorum({ leaderless = [], isSelection }: LiveCluster): CheckLine[] {
   if (leaderless.length === 0) return [];
   const lost = isSelection ? "may have lost" : "has lost";
-  return linesOf(
-    "serious",
-    EtcdReason.EtcdQuorumLost.code,
-    `etcd ${lost} its quorum: it runs without a leader on ${leaderless.join(", ")}`,
-    "Bring back the other control planes, or the network between them. Keep every one that still runs: it has the data.",
-  );
+  const message = `etcd ${lost} its quorum: it runs without a leader on ${leaderless.join(", ")}`;
+  return [lineOfReason("serious", { code: EtcdReason.EtcdQuorumLost.code, message })];
 }
 
 function checkTalos(node: LiveNode, { leaderless = [] }: LiveCluster): CheckLine[] {
@@ -75,25 +69,17 @@ function checkTalos(node: LiveNode, { leaderless = [] }: LiveCluster): CheckLine
 function checkApiServers({ refusing, hasApi, isSelection }: LiveCluster): CheckLine[] {
   if (refusing.length === 0) return [];
   const { KubernetesAPIDown, KubernetesAPINotReady } = ClusterReason;
-  return linesOf(
-    "serious",
-    hasApi || isSelection ? KubernetesAPINotReady.code : KubernetesAPIDown.code,
-    `kube-apiserver refuses connections at ${refusing.join(", ")}`,
-    'Find its container with "talosctl containers -k", and read its log. If it runs, pass a --kubeconfig with an address that this host can reach.',
-  );
+  const { code } = hasApi || isSelection ? KubernetesAPINotReady : KubernetesAPIDown;
+  const message = `kube-apiserver refuses connections at ${refusing.join(", ")}`;
+  return [lineOfReason("serious", { code, message })];
 }
 
 export async function reportNodes(cluster: LiveCluster): Promise<readonly CheckLine[]> {
   return orPassed([
     ...checkQuorum(cluster),
-    ...cluster.failures.flatMap((failure) =>
-      linesOf(
-        "serious",
-        "NodeUnreachable",
-        failure,
-        "Check the node's power, and its port 50000. The other results leave it out.",
-      )
-    ),
+    ...cluster.failures.flatMap((
+      failure,
+    ) => [lineOfReason("serious", CheckReason.NodeUnreachable(failure))]),
     ...onEachNode(cluster.nodes, (node) => checkTalos(node, cluster)),
     ...checkApiServers(cluster),
     ...await attemptCheck("the readiness of Nodes", () => checkRegistered(cluster)),

@@ -72,11 +72,11 @@ export function drainWaitOf({ blockerCode }: Situation["record"], isLate: boolea
 
 /** The reason of a drain that waits. */
 export function describeBlocker(
-  { blocker, blockerCode }: Situation["record"],
+  { blocker, blockerCode, blockerSubjects }: Situation["record"],
   isLate: boolean,
   advice: string,
 ): Reason {
-  if (!isLate) return storedReason(blockerCode, `draining the node: ${blocker}`);
+  if (!isLate) return storedReason(blockerCode, `draining the node: ${blocker}`, blockerSubjects);
   const remedy = blockerCode === RemovalReason.DrainBlockedByPDB.code
     ? "add capacity or relax the PodDisruptionBudget"
     : "fix that error";

@@ -100,8 +100,9 @@ const MAX_ERROR_LENGTH = 1_000;
 
 /** The fields that store why a call has not ended the step. */
 export function blockerOf(reason: Reason | undefined): Changes {
-  const { message = "", code = "" } = reason ?? {};
-  return { blocker: redactParameters(message).slice(0, MAX_ERROR_LENGTH), blockerCode: code };
+  const { message = "", code = "", subjects = [] } = reason ?? {};
+  const blocker = redactParameters(message).slice(0, MAX_ERROR_LENGTH);
+  return { blocker, blockerCode: code, blockerSubjects: [...subjects] };
 }
 
 /** The decision of one step. */

@@ -2,7 +2,7 @@
 
 /** How an operation reads the decision about its node. @module */
 
-import type { Reason } from "../../../lib/base/reason.ts";
+import { about, type Reason } from "../../../lib/base/reason.ts";
 import { derived, partitioned, quiet } from "../../../lib/cosi/inputs.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import type { MachineDisruptionSpec } from "../../../proto/gen/batuta/disruption_pb.ts";
@@ -40,7 +40,7 @@ export function findReplicaWait(drain: NodeDrain | undefined, request: string): 
   const own = drain?.request === request ? drain : undefined;
   if (own?.state === State.ALLOWED) return undefined;
   return own?.reason
-    ? storedReason(own.reasonCode, own.reason)
+    ? about(storedReason(own.reasonCode, own.reason), own.stoppedBy, "workload")
     : DisruptionReason.WaitingForReplicas("listing the pods");
 }
 

@@ -73,7 +73,11 @@ export function isUndo(state: StateView, { records }: RecordedRollout): boolean 
       return !isDone(undone) ||
         records.values().every((each) => !isFailing(each) && !isRolledBack(each));
     }
-    return patchOfChange(record.change) !== "" &&
-      record.previousRevision === record.change?.revision;
+    return isUnchangedPatch(record);
   });
+}
+
+/** Whether a record takes back a patch that its machine has refused, or never got. */
+export function isUnchangedPatch({ change, previousRevision }: MachineRollout): boolean {
+  return patchOfChange(change) !== "" && previousRevision === change?.revision;
 }

@@ -14,8 +14,7 @@ import { ClusterDrainStatus } from "../../../resources/maintenance/disruption.ts
 import { NotificationTarget } from "../../../resources/notifications/notifications.ts";
 import { ClusterIndependence, verdictOf } from "../../../resources/risk/independence.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
-import { BackupReason } from "../../../resources/reasons/backup.ts";
-import { NEEDS_BACKUP_LOCATION } from "../explain/symptoms.ts";
+import { locationFaultFinder } from "../explain/symptoms.ts";
 import { checkNextBoot } from "./boot_check.ts";
 import {
   checkControlPlanes,
@@ -107,14 +106,8 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
 
 /** A failing location stands for the backups that it fails, and is as serious as any of them. */
 function withoutBackupSymptoms(findings: readonly Finding[]): Finding[] {
-  const locations = findings.filter(({ code }) =>
-    code === BackupReason.BackupLocationUnavailable.code
-  );
-  const causeOf = (finding: Finding): Finding =>
-    NEEDS_BACKUP_LOCATION.has(finding.code) &&
-      (locations.find(({ cluster }) => cluster === "") ??
-        locations.find(({ cluster }) => cluster === finding.cluster)) || finding;
-  return [...Map.groupBy(findings, causeOf)].map(([cause, all]) => (
+  const findFault = locationFaultFinder(findings, ({ code }) => code);
+  return [...Map.groupBy(findings, (one) => findFault(one) ?? one)].map(([cause, all]) => (
     { ...cause, isSerious: all.some(({ isSerious }) => isSerious) }
   ));
 }

@@ -96,6 +96,7 @@ async function remediesOf(
     machines: distinct(here.flatMap(({ machine }) => machine ?? [])),
     named: distinct(here.flatMap(({ named = [] }) => named)),
     rollouts: subjectsOf(first.reason, "rollout"),
+    workloads: [...new Set(here.flatMap(({ reason }) => subjectsOf(reason, "workload")))],
     isOverdue: obstacle.symptoms.some(isOverdue),
   };
   const remedies = await listRemedies(situation);

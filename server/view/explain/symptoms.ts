@@ -103,7 +103,7 @@ const FOLLOWS_QUORUM_LOSS: ReadonlySet<string> = new Set([
 ]);
 
 /** These follow from a backup location that fails. */
-export const NEEDS_BACKUP_LOCATION: ReadonlySet<string> = codesOf(
+const NEEDS_BACKUP_LOCATION = codesOf(
   BackupReason.BackupLocationUnavailable,
   BackupReason.EtcdBackupFailed,
   BackupReason.ServerBackupFailed,
@@ -142,23 +142,26 @@ export function linkSymptoms<C extends Cause>(all: readonly C[]): C[] {
     if (cluster) byCluster.set(cluster, candidatesOf(causes));
   }
   const findServerCause = serverCauseFinder(all);
-  const locations = all.filter(({ reason }) =>
-    reason.code === BackupReason.BackupLocationUnavailable.code
-  );
+  const findLocationFault = locationFaultFinder(all, ({ reason }) => reason.code);
   return all.map((finding) => {
     const candidates = byCluster.get(finding.cluster);
-    const nearest = findLocationFault(finding, locations) ??
+    const nearest = findLocationFault(finding) ??
       (candidates && findRootCause(finding, candidates));
     return { ...finding, causedBy: findServerCause(nearest ?? finding) ?? nearest };
   });
 }
 
 /** All clusters share the server's backup location, and each reports its fault too. */
-function findLocationFault(finding: Cause, locations: readonly Cause[]): Cause | undefined {
-  if (!NEEDS_BACKUP_LOCATION.has(finding.reason.code)) return undefined;
-  const fault = locations.find(({ cluster }) => !cluster) ??
-    locations.find(({ cluster }) => cluster === finding.cluster);
-  return fault === finding ? undefined : fault;
+export function locationFaultFinder<F extends Pick<Cause, "cluster">>(
+  all: readonly F[],
+  codeOf: (finding: F) => string,
+): (finding: F) => F | undefined {
+  const faults = all.filter((one) => codeOf(one) === BackupReason.BackupLocationUnavailable.code);
+  return (finding) => {
+    const fault = faults.find(({ cluster }) => !cluster) ??
+      faults.find(({ cluster }) => cluster === finding.cluster);
+    return fault !== finding && NEEDS_BACKUP_LOCATION.has(codeOf(finding)) ? fault : undefined;
+  };
 }
 
 function findRootCause(finding: Cause, candidates: Candidates): Cause | undefined {

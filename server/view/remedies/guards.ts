@@ -19,18 +19,18 @@ import {
   type StagedUpgradeSpec,
   StagedUpgradeSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
-import { lifting } from "../../../resources/reasons/advice.ts";
+import { type DeclaredRemedy, lifting } from "../../../resources/reasons/advice.ts";
+import { fillIn } from "../../../resources/reasons/declared_remedies.ts";
 
 /** Ends the pauses of single rollouts. */
-export function resumeRollouts({ reader, cluster, rollouts }: Situation): Remedy[] {
+export function resumeRollouts(
+  { reader, cluster, rollouts }: Situation,
+  declared: DeclaredRemedy,
+): Remedy[] {
   const paused = peekHolds(reader, cluster).rollouts?.paused ?? [];
   const named = paused.filter(({ rollout }) => rollouts.includes(rollout));
   return (named.length > 0 ? named : paused).slice(0, MAX_COMMANDS).map(({ rollout }) =>
-    commandRemedy(
-      `Resume rollout ${rollout}.`,
-      ["rollout", "resume", `${cluster}/${rollout}`],
-      lifting("its pause"),
-    )
+    fillIn({ ...declared, description: `Resume rollout ${rollout}.` }, { cluster, rollout })
   );
 }
 
@@ -64,7 +64,10 @@ export function resumeMachines({ machines }: Situation): Remedy[] {
 }
 
 /** Resumes the staged upgrade that has the problem, or that holds its cluster. */
-export function resumeStagedUpgrade({ reader, cluster, ref }: Situation): Remedy[] {
+export function resumeStagedUpgrade(
+  { reader, cluster, ref }: Situation,
+  declared: DeclaredRemedy,
+): Remedy[] {
   const holdsCluster = ({ phase, clusters }: StagedUpgradeSpec): boolean =>
     [Phase.PAUSED, Phase.FAILED].includes(phase) && clusters.some(({ name }) => name === cluster);
   const name = cluster === ""
@@ -72,7 +75,7 @@ export function resumeStagedUpgrade({ reader, cluster, ref }: Situation): Remedy
     : listResources(reader, StagedUpgrade).find(({ spec }) => holdsCluster(spec))?.metadata.id;
   if (name === undefined) return [];
   const description = `Resume staged upgrade ${name}, when the cause of its stop has ended.`;
-  return [commandRemedy(description, ["rollout", "resume", `fleet/${name}`], lifting("its stop"))];
+  return [fillIn({ ...declared, description }, { upgrade: name })];
 }
 
 function isRestart({ action, args: [noun, verb] }: Remedy): boolean {

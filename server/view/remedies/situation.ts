@@ -22,9 +22,10 @@ export interface Situation {
   readonly blockers: readonly Ref[];
   /** The machines that have the problem. */
   readonly machines: readonly Row[];
-  /** The other machines and the rollouts that its reason names. */
+  /** The other machines, the rollouts and the workloads that its reason names. */
   readonly named: readonly Row[];
   readonly rollouts: readonly string[];
+  readonly workloads: readonly string[];
   /** It has made an operation exceed its progress deadline. */
   readonly isOverdue?: boolean;
 }

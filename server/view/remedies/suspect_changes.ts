@@ -2,6 +2,7 @@
 
 /** Reads from the stored records which changes may have broken a machine. @module */
 
+import { findUndone, isUnchangedPatch } from "../../../controllers/rollout/records/undo.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import {
@@ -39,7 +40,7 @@ export function listSuspectRollouts(state: StateView, machine: string): MachineR
       ? (blamed.length > 0 ? !blamed.includes(change.subject) : later.includes(change.subject))
       : change?.kind === Kind.TALOS && hasForeignImage(state, machine);
   const desired = all.filter((each) =>
-    !each.isSuperseded && !isCleared(each) && !isUndo(each, all)
+    !each.isSuperseded && !isCleared(each) && !returnsFromFailure(each, all)
   );
   const failed = desired.filter(hasFailed);
   return failed.length > 0 ? failed : desired.filter(({ phase }) => phase === Phase.VERIFYING);
@@ -63,7 +64,9 @@ export function failsAfterRollback(state: StateView, machine: string): boolean {
 /** The desired changes with which a machine fails, whatever has caused that. */
 export function listFailingRollouts(state: StateView, machine: string): MachineRollout[] {
   const all = peekResource(state, MachineRolloutStatus, machine)?.spec.rollouts ?? [];
-  return all.filter((each) => !each.isSuperseded && isFailing(each) && !isUndo(each, all));
+  return all.filter((each) =>
+    !each.isSuperseded && isFailing(each) && !returnsFromFailure(each, all)
+  );
 }
 
 /** Whether a machine is unhealthy, and has never been ready in its cluster. */
@@ -76,7 +79,9 @@ export function hasFailedToJoin(state: StateView, { id, cause }: Row): boolean {
 /** The desired changes that a machine has not received, except for the undo of a failed one. */
 export function listWaitingRollouts(state: StateView, machine: string): MachineRollout[] {
   const all = peekResource(state, MachineRolloutStatus, machine)?.spec.rollouts ?? [];
-  return all.filter((each) => isUnfinished(each) && !each.received && !isUndo(each, all));
+  return all.filter((each) =>
+    isUnfinished(each) && !each.received && !returnsFromFailure(each, all)
+  );
 }
 
 /** The last change that all these machines have received, if it is a patch that passed and undid nothing. */
@@ -96,7 +101,7 @@ export function findLastSharedPatch(
     .sort((a, b) => instantMs(a.received) - instantMs(b.received)).at(-1);
   const isPassedPatch = last?.change?.kind === Kind.PATCH && last.phase === Phase.PASSED;
   if (!isPassedPatch || last.isSuperseded) return undefined;
-  return own.some((earlier) => returnsFrom(last, earlier)) ? undefined : last;
+  return findUndone(last, own) ? undefined : last;
 }
 
 /** The IDs of the patches that may have broken a machine. */
@@ -127,12 +132,7 @@ function hasFailed(record: MachineRollout): boolean {
 }
 
 /** Whether a change only returns from a failed one, which undoing it would bring back. */
-function isUndo(record: MachineRollout, all: readonly MachineRollout[]): boolean {
-  return all.some((earlier) => hasFailed(earlier) && returnsFrom(record, earlier));
-}
-
-function returnsFrom({ change }: MachineRollout, earlier: MachineRollout): boolean {
-  const isSameSubject = earlier.change?.kind === change?.kind &&
-    earlier.change?.subject === change?.subject;
-  return earlier.isSuperseded && isSameSubject && earlier.previousRevision === change?.revision;
+function returnsFromFailure(record: MachineRollout, all: readonly MachineRollout[]): boolean {
+  const undone = findUndone(record, all);
+  return undone ? hasFailed(undone) : isUnchangedPatch(record);
 }

@@ -25,9 +25,7 @@ export function undoBreaking(situation: Situation): Remedy[] {
 }
 
 /** Continues without waiting for the workloads that fail. */
-export function exemptFailing({ reader, cluster }: Situation): Remedy[] {
-  const { drains = [] } = peekResource(reader, ClusterDrainStatus, cluster)?.spec ?? {};
-  const failing = [...new Set(drains.flatMap(({ stoppedBy }) => stoppedBy))];
+export function exemptFailing({ reader, cluster, workloads: failing }: Situation): Remedy[] {
   if (failing.length === 0) return [];
   const { exemptWorkloads } = settingsOf(reader.peek(refOf(Cluster, cluster))?.metadata);
   return [commandRemedy(

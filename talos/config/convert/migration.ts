@@ -10,7 +10,7 @@ import { documentType } from "../schema/schema.ts";
 import { listUnknownFields } from "../schema/unknown_fields.ts";
 import { pickEntries } from "../validate/checks.ts";
 import { CONTROL_PLANE_KINDS } from "../validate/conflicts.ts";
-import { validateConfig } from "../validate/validate.ts";
+import { listConfigErrors } from "../validate/validate.ts";
 import { correct } from "./corrections.ts";
 import { type Draft, draftOf, isBlank, isControlPlane, read, take } from "./draft.ts";
 import { MIGRATION_STEPS, type MigrationStep } from "./migration_steps.ts";
@@ -47,12 +47,6 @@ function textOf(draft: Draft): string {
   return encodeConfig([...draft.values()]);
 }
 
-function errorsOf(config: string, talosVersion: string | undefined): string[] {
-  return validateConfig(config, { mode: "cloud", ...talosVersion && { talosVersion } })
-    .filter(({ severity }) => severity === "error")
-    .map(({ path, message }) => oneLine(path ? `${path}: ${message}` : message).trim());
-}
-
 /** An empty value means nothing, but Talos refuses it beside the document. */
 function dropEmpty(draft: Draft, field: string): void {
   for (const [name, value] of pickEntries({ section: read(draft, field) }, "section")) {
@@ -75,7 +69,7 @@ function attempt(given: Draft, step: MigrationStep, version: string | undefined)
   if (listUnknownFields(draft.values()).length < listUnknownFields(given.values()).length) {
     return "it has a field that this version of Batuta does not know";
   }
-  const errors = errorsOf(textOf(draft), version);
+  const errors = listConfigErrors(textOf(draft), version);
   return errors.length > 0 ? `Talos would refuse ${step.kind}: ${listedNames(errors, 1)}` : draft;
 }
 
@@ -101,7 +95,7 @@ export function migrateConfig(config: string, talosVersion?: string): Migration 
       "Cannot convert a patch, because its effect depends on the rest: pass a node's whole configuration",
     );
   }
-  const errors = errorsOf(config, talosVersion);
+  const errors = listConfigErrors(config, talosVersion);
   if (errors.length > 0) {
     throw new CodedError("invalidArgument", `Talos refuses it as it is: ${errors.join("; ")}`);
   }

@@ -260,3 +260,13 @@ function findOffset(root: YamlNode, path: string): number {
   }
   return offset;
 }
+
+/** The errors for which an installed node refuses a configuration. It needs no install section. */
+export function listConfigErrors(text: string, talosVersion: string | undefined): string[] {
+  return validateConfig(text, { mode: "cloud", ...talosVersion && { talosVersion } })
+    .filter(({ severity }) => severity === "error")
+    .map(({ document, path, message }) => {
+      const place = [document === MAIN_KIND ? "" : document, path].filter(Boolean).join(".");
+      return place === "" ? message : `${place}: ${message}`;
+    });
+}

@@ -113,6 +113,7 @@ Deno.test("a power supply restarts a worker every four minutes", async () => {
 
 Deno.test("requested reboots are no fault", async () => {
   await using fixture = await startFixture(ONE_STEP);
+  fixture.losses.acceptsOutage = true;
   for (let round = 0; round < 3; round++) await fixture.ctl("machine reboot worker-2 --force");
   await fixture.wait(1);
   match(await fixture.ctl("explain one"), /^No pending/);

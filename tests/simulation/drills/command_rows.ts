@@ -209,6 +209,16 @@ export const COMMAND_ROWS: readonly Row[] = [{
     spare.switchOn();
   },
 }, {
+  name: "restore a backup after a lost quorum",
+  command: /^backup restore \S+ latest/,
+  controlPlanes: 3,
+  workers: 1,
+  async stage(fixture) {
+    await fixture.ctl("backup create one");
+    fixture.kill("cp-2", "cp-3");
+  },
+  isDone: ({ world: { etcd } }) => etcd.members.length === 1 && etcd.hasQuorum,
+}, {
   name: "undo a staged patch",
   explains: ["stagedupgrade", "tuning"],
   isDone: ({ site }) =>
@@ -229,21 +239,16 @@ export const FOLLOWED_ELSEWHERE: ReadonlyMap<RegExp, string> = new Map([
   [/^rollout approve fleet\//, "gitops/staged_patches_test.ts"],
   [/^cluster (recover|defragment) /, "simulation/drills/etcd_test.ts"],
   [/^cluster readopt \S+$/, "simulation/drills/server_test.ts"],
-  [
-    /^cluster (set \S+ --drain none$|scale \S+ --remove )/,
-    "simulation/drills/first_advice_test.ts",
-  ],
   [/^cluster upgrade /, "simulation/drills/after_upgrade_test.ts"],
   [/^cluster set \S+ --reboot-anyway /, "simulation/drills/operations_test.ts"],
   [/^machine uncordon /, "simulation/drills/operations_test.ts"],
-  [/^machine logs \S+ kubelet$/, "manual/everyday_test.ts"],
+  [/^machine logs \S+ \S+$/, "manual/everyday_test.ts"],
   [
     /^machine (replace|reboot) |^machine wipe \S+( --no-wait)?$|^machine readmit \S+ --as /,
     "simulation/drills/machines_test.ts",
   ],
   [/^machine readmit \S+$/, "machines/machine_return_test.ts"],
   [/^cluster reboot /, "simulation/rollouts/progress_deadline_test.ts"],
-  [/^backup restore /, "backups/added_bucket_test.ts"],
   [
     /^backup create |^cluster set \S+ --(deletion-protection|boot-without-server) on$/,
     "server/doctor_test.ts",
