@@ -264,7 +264,7 @@ function withoutDialError(cause: Reason): Reason {
 
 function memberCondition(
   member: Member,
-  { upgrade, waits, diagnosis, activity, nowMs }: MachineStateFacts,
+  { upgrade, waits, diagnosis, activity, linkMs, nowMs }: MachineStateFacts,
 ): Omit<MachineCondition, "stage"> {
   const { metadata: { annotations }, spec } = member;
   const sinceMs = writtenMs(member.metadata);
@@ -302,8 +302,14 @@ function memberCondition(
     (isDiagnosed ? diagnosis : reported);
   const hasRun = spec.stage === Stage.RUNNING && ANNOTATION_WAS_READY in annotations;
   const isRestart = isDiagnosed && ANNOTATION_WAS_READY in annotations && !activity?.work;
-  const untilMs = sinceMs +
-    (hasRun ? NOT_READY_GRACE_MS : isRestart ? START_GRACE_MS : BOOT_TIMEOUT_MS);
+  const graceMs = hasRun ? NOT_READY_GRACE_MS : isRestart ? START_GRACE_MS : BOOT_TIMEOUT_MS;
+  // Each new error rewrites the status, so a failure whose text keeps changing counts from its start.
+  const start = (hasRun || isRestart) && !activity?.work && (spec.silentSince ?? spec.unreadySince);
+  const startGraceMs = spec.silentSince ? graceMs : START_GRACE_MS;
+  const untilMs = Math.min(
+    sinceMs + graceMs,
+    start ? Math.max(timestampMs(start), linkMs) + startGraceMs : Infinity,
+  );
   const needsYou = { state: MachineState.NEEDS_YOU, sinceMs, isDiagnosed, isDown: hasRun };
   if (isDiagnosed && cause.severity === "actionRequired") return { ...needsYou, cause };
   if (nowMs >= untilMs) {

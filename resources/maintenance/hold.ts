@@ -24,6 +24,7 @@ import { BackupReason } from "../reasons/backup.ts";
 import type { Metadata } from "../../lib/cosi/resource.ts";
 import type { StagedStopSpec_Change } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { ANNOTATION_CLUSTER_LOCKED, ANNOTATION_MACHINE_LOCKED } from "../labels.ts";
+import { type HeldChange, isStagedChange, patchesOf } from "./held_change.ts";
 import { detailsOf, endMsOf, printTime } from "./pause.ts";
 import { firstOpenMs } from "./schedule.ts";
 import { findLockNote } from "./skips.ts";
@@ -51,7 +52,7 @@ const ACTIONS = {
   /** An upgrade or a CA rotation of a cluster begins, or takes its next step. */
   startOperation: ["clusterLock", "etcdRestore", ...PAUSES, "rolloutPause", "window", "stagedStop"],
   /** A machine gets a rollout slot. An etcd restore may need its change. */
-  start: [...LOCKS, "stateRestore", ...PAUSES, "rolloutPause", "window", "stagedStop"],
+  start: [...LOCKS, "stateRestore", ...PAUSES, "rolloutPause", "joinFault", "window", "stagedStop"],
   /** A call under a slot, or one that needs none. Half a change is worse than one that outlasts its window. */
   continue: [...LOCKS, "stateRestore", ...PAUSES, "rolloutPause"],
   /** A drain, reboot or wipe. The table of guards waives some of these for a broken machine. */
@@ -88,15 +89,16 @@ const ACTIONS = {
   trustState: ["stateRestore"],
 } as const satisfies Record<string, readonly HoldKind[]>;
 
-/** The holds that a user's request can pass. */
+/** The holds that a user's request, or a change without a reboot, can pass. */
 const OVERRIDES = {
   now: [...PAUSES, "joinFault", "window"],
   overridesLock: LOCKS,
+  withoutReboot: ["joinFault"],
 } as const satisfies Record<string, readonly HoldKind[]>;
 
 /** The holds that the exemptions of a RolloutHoldStatus pass. */
 const EXEMPTIONS: Record<"undo" | "now", readonly HoldKind[]> = {
-  undo: [...PAUSES, "rolloutPause", "window"],
+  undo: [...PAUSES, "rolloutPause", "joinFault", "window"],
   now: ["window"],
 };
 
@@ -129,19 +131,6 @@ export interface HoldState {
     readonly change: StagedStopSpec_Change | undefined;
   }[];
 }
-
-/** The change that an action brings to a machine. */
-export type HeldChange =
-  | { readonly kind: "talos" | "kubernetes"; readonly version: string }
-  | { readonly kind: "patch"; readonly id: string }
-  | {
-    readonly kind: "config";
-    /** The IDs of the patches that change; `undefined` if they are not known. */
-    readonly patches: readonly string[] | undefined;
-    readonly machineSet: string | undefined;
-    /** When the machine last got a configuration. */
-    readonly lastChangeMs: number;
-  };
 
 /** The subject of an action. Without a machine, it is the whole cluster. */
 interface Subject {
@@ -244,13 +233,18 @@ const EVALUATORS: Record<HoldKind, (state: HoldState, query: Query) => Evaluatio
     evaluatePause(globalPause, RolloutReason.AllClustersPaused, maintenance, nowMs),
   rolloutPause: evaluateRolloutPause,
   exemptionOfOtherChange: evaluateOtherPatches,
-  // A drain, a removal and a defragmentation name no operation, and need no machine to return.
-  joinFault: ({ joinFault }, { action, operation }) =>
-    endless((action === "repair" || operation !== undefined) && joinFault),
+  joinFault: ({ joinFault }, query) => endless(needsRejoin(query) && joinFault),
   window: evaluateWindows,
   stagedStop: ({ stops }, { change }) =>
     change && endless(stops?.find((stop) => isStagedChange(change, stop.change))?.reason),
 };
+
+/** A drain, a removal and a defragmentation name no operation. Only some configurations reboot. */
+function needsRejoin({ action, operation }: Query): boolean {
+  return action === "start"
+    ? operation === "talos"
+    : action === "repair" || operation !== undefined;
+}
 
 function isOverridden(kind: HoldKind, { overrides = {} }: Query): boolean {
   if (overrides.respectedPauses?.includes(kind)) return false;
@@ -287,11 +281,6 @@ function listExemptions(
     .filter((each) =>
       operation === "config" ? CONFIGURING.includes(each.operation) : each.operation === operation
     );
-}
-
-function patchesOf(change: HeldChange | undefined): readonly string[] {
-  if (change?.kind === "patch") return [change.id];
-  return change?.kind === "config" ? change.patches ?? [] : [];
 }
 
 /** A machine has one configuration, so the other waiting patches would pass the hold too. */
@@ -355,24 +344,6 @@ function evaluateWindows({ maintenance }: HoldState, { action, nowMs }: Query): 
     untilMs,
     retryAfterMs: Math.min(untilMs - nowMs, LONGEST_RETRY_MS),
   };
-}
-
-/** Whether a change is, or may contain, the one that a staged upgrade has written. */
-function isStagedChange(change: HeldChange, staged: StagedStopSpec_Change | undefined): boolean {
-  if (staged === undefined) return change.kind === "config";
-  switch (change.kind) {
-    case "talos":
-      return change.version === staged.talosVersion;
-    case "kubernetes":
-      return change.version === staged.kubernetesVersion;
-    case "patch":
-      return change.id === staged.patch;
-    case "config": {
-      if (staged.patch !== "" && change.patches) return change.patches.includes(staged.patch);
-      const isTarget = staged.machineSet === "" || staged.machineSet === change.machineSet;
-      return isTarget && change.lastChangeMs < staged.writtenMs;
-    }
-  }
 }
 
 /**

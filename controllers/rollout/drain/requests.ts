@@ -51,6 +51,7 @@ import {
   type RolloutOperation,
 } from "../../../resources/rollout/machine_rollouts.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
+import type { Overrides } from "../../../resources/maintenance/hold.ts";
 import { asGuarded, findRefusal } from "../../safety/guards/guards.ts";
 import { HOLD_INPUTS, readHolds } from "../../safety/guards/holds.ts";
 import {
@@ -206,7 +207,9 @@ async function ofInPlaceChange(
     ...request,
     kind,
     changesNetwork: isNetworkChange(id),
-    stage: await isHeld(status, Purpose.CONFIG, reader, nowMs) ? "suspended" : "draining",
+    stage: await isHeld(status, Purpose.CONFIG, reader, nowMs, { withoutReboot: true })
+      ? "suspended"
+      : "draining",
   };
 }
 
@@ -247,8 +250,9 @@ async function isHeld(
   purpose: Purpose,
   reader: Reader,
   nowMs: number,
+  overrides?: Overrides,
 ): Promise<boolean> {
-  const holds = await readHolds(machine, purpose, reader, nowMs);
+  const holds = await readHolds(machine, purpose, reader, nowMs, overrides);
   return findRefusal(asGuarded({ purpose, isBroken: false }), { ...holds, window: undefined }) !==
     undefined;
 }

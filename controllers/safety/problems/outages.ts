@@ -13,23 +13,27 @@ const WINDOW_MS = 60 * MINUTE_MS;
 const QUIET_MS = { least: 10 * MINUTE_MS, most: 30 * MINUTE_MS };
 
 /** The state of a machine at one moment. */
-export interface Sighting {
+export interface MachineSample {
   readonly boot: string;
   readonly isConnected: boolean;
   /** Talos has announced the end of this boot, or runs no configuration. */
   readonly isLeavingBoot: boolean;
 }
 
-/** The last sighting, and when the recent outages have ended. */
-export interface Outages extends Sighting {
+/** The last sample, and when the recent outages have ended. */
+export interface Outages extends MachineSample {
   /** In this boot. A machine joins before its tunnel is up. */
   readonly hadTunnel: boolean;
   readonly restartsMs: readonly number[];
   readonly reconnectionsMs: readonly number[];
 }
 
-/** Adds a sighting. */
-export function trackOutages(before: Outages | undefined, now: Sighting, nowMs: number): Outages {
+/** Adds a sample. */
+export function trackOutages(
+  before: Outages | undefined,
+  now: MachineSample,
+  nowMs: number,
+): Outages {
   if (before === undefined) {
     return { ...now, hadTunnel: now.isConnected, restartsMs: [], reconnectionsMs: [] };
   }

@@ -224,6 +224,19 @@ Deno.test("the list reads as much for a large rollout as for a small one", async
   deepStrictEqual(reads[1], reads[0]);
 });
 
+Deno.test("a failure whose error keeps changing requires action all the same", async () => {
+  for (const [field, minutes] of [["silentSince", 2], ["unreadySince", 5]] as const) {
+    using fleet = await openFleet(2);
+    const failing = { ...READY, ready: false, [field]: timestampFromMs(1_000_000_000) };
+    for (let minute = 1; minute <= minutes; minute++) {
+      const rewritten = { ...failing, managementAddress: String(minute) };
+      await fleet.putMachine(1, rewritten);
+      const code = minute < minutes ? "MachineNotReady" : "MachineUnhealthy";
+      deepStrictEqual(await fleet.list(60_001), [`${code} 1 [prod] outage`]);
+    }
+  }
+});
+
 Deno.test("a lasting problem is listed, and takes over the outage of its machine", async () => {
   using fleet = await openFleet(2);
   const put = (index: number, { code, message }: Reason, isLasting = true) =>

@@ -217,7 +217,11 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
   const here = <R extends { readonly metadata: Metadata }>(part: R | undefined): R | undefined =>
     (part?.metadata.labels[LABEL_CLUSTER] ?? spec.cluster) === spec.cluster ? part : undefined;
   const node = state.peek(refOf(MachineSetNode, id));
-  const member = here(readMember(state, id));
+  const brief = here(readMember(state, id));
+  // The partial decoder reads no times, which only a failure needs.
+  const member = spec.connected && brief?.spec.ready === false
+    ? peekResource(state, ClusterMachineStatus, id)
+    : brief;
   const waits = listResources(state, ControllerWait, { [LABEL_ITEM_ID]: id })
     .map(({ spec }) => spec)
     .filter(({ itemType }) => (MACHINE_TYPES.has(itemType) ||
