@@ -50,7 +50,7 @@ export const COMMAND_ROWS: readonly Row[] = [{
   stage: after("rollout pause one", patch),
 }, {
   name: "resume one rollout",
-  command: /^rollout resume \w+\/\w+$/,
+  command: /^rollout resume [\w<>]+\/[\w<>]+$/,
   async stage(fixture) {
     await upgrade(fixture);
     await fixture.wait(0.1);
