@@ -18,6 +18,7 @@ import {
 } from "../../../adapters/kubernetes/collections.ts";
 import type { ListedPod } from "../../../adapters/kubernetes/listed_pod.ts";
 import type { KubernetesPod, Tree } from "../../../adapters/kubernetes/objects.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
 
 /** A pod that runs until it is deleted, and that its controller then replaces. */
 export type Replica = ListedPod;
@@ -82,7 +83,9 @@ async function readDesired(
   for (const collection of [DEPLOYMENTS, STATEFUL_SETS, REPLICA_SETS]) {
     // Most ReplicaSets belong to Deployments, and their list is long.
     if (collection === REPLICA_SETS && !pods.some(hasOtherOwner)) continue;
-    const controllers = await readCollection(list, collection).catch(noneIfNotFound);
+    // A user's kubeconfig may lack the permission. The counts are then unknown.
+    const controllers = await readCollection(list, collection)
+      .catch((error) => codeOf(error) === "permissionDenied" ? [] : noneIfNotFound(error));
     for (const own of controllers.filter(({ workload }) => !desired.has(workload))) {
       const other = desired.get(own.workload);
       desired.set(own.workload, other ? { ...own, replicas: own.replicas + other.replicas } : own);
