@@ -11,6 +11,7 @@
 import { codeOf } from "../../../lib/base/errors.ts";
 import type { ResourceType } from "../../../lib/cosi/resource.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
+import { PROBE_KINDS } from "../../../lib/lang/probe_kinds.ts";
 import { OrphanedAccess } from "../../../resources/auth/orphaned_access.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -20,14 +21,17 @@ import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_s
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import { ANNOTATION_REPLACE, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineClass } from "../../../resources/machine/machine.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import type { Components } from "../components.ts";
 import type { SimulationResult } from "../simulation.ts";
 import { BOOTSTRAP, configureServer, LAYOUT, plugIn } from "../world/cluster.ts";
 import type { Machine } from "../world/machine.ts";
 import { MINUTE_MS, RolloutSite } from "../world/site.ts";
-import { CLUSTER, UNSEEN_MS } from "../world/world.ts";
+import { CLUSTER, UNSEEN_MS, type World } from "../world/world.ts";
 import { MembershipOracle } from "./oracle.ts";
 import {
   act,
@@ -42,7 +46,10 @@ import {
 const REST_MS = 60 * MINUTE_MS;
 
 /** For how long the statuses hide a failure, once the user has acted. */
-const UNNOTICED_MS = 2 * MINUTE_MS;
+const UNNOTICED_MS = 4 * MINUTE_MS;
+
+/** How long the static pods of some new control planes take to start. */
+const SLOW_PODS_MS = 4 * MINUTE_MS;
 
 /** A cluster leaves these behind: the first by design, and the others because the world writes them. */
 const LASTING_TYPES: readonly ResourceType[] = [
@@ -81,6 +88,7 @@ class Life {
   async run(steps: number): Promise<void> {
     const site = this.#site;
     const { world, world: { chance } } = site;
+    site.onStep.push(delayPods(world));
     site.lateShare = 0.2;
     world.slowRate = 0.2;
     world.lossRate = chance.pick([0, 0, 0.03, 0.15]);
@@ -94,7 +102,7 @@ class Life {
     world.note("the faults stop");
     world.lossRate = world.slowRate = 0;
     if (!await this.#rest(listUnfinished)) return;
-    if (chance.happens(0.5) && await this.#deceive() && !await this.#rest(listUnfinished)) return;
+    if (chance.happens(0.8) && await this.#deceive() && !await this.#rest(listUnfinished)) return;
     if (chance.happens(0.2)) site.server?.crashAfter(chance.below(150));
     for (const cluster of site.list(Cluster)) await removeCluster(site, cluster);
     await this.#rest(() => this.#listLeftBehind());
@@ -111,6 +119,10 @@ class Life {
     const voters = world.machinesIn(CLUSTER).filter(({ isMember, isReady }) => isMember && isReady);
     const isBusy = site.list(MachineSetSlots).some(({ spec }) => spec.slots.length > 0);
     if (voters.length < 3 || isBusy) return false;
+    // The budget, the drain and the probes would notice the failure first.
+    await site.user.setBudget("unlimited");
+    await site.user.edit(Cluster, CLUSTER, {}, { [SETTINGS.drain.key]: "basic" });
+    await site.user.edit(ClusterMaintenance, CLUSTER, { skippedProbes: [...PROBE_KINDS] });
     const draw = () => voters.splice(chance.below(voters.length), 1);
     for (const machine of [...voters.length > 4 && chance.happens(0.5) ? draw() : [], ...draw()]) {
       this.#oracle.powerOff(machine);
@@ -164,6 +176,18 @@ class Life {
         .map(({ id }) => `${id} is not wiped`),
     ];
   }
+}
+
+/** Talos is ready without static pods, so a member can vote long before it serves the API. */
+function delayPods(world: World): () => void {
+  const startsMs = new WeakMap<Components, number>();
+  const draw = (): number => world.chance.happens(0.3) ? world.nowMs + SLOW_PODS_MS : 0;
+  return () => {
+    for (const { components } of world.machines) {
+      if (components === undefined) continue;
+      components.startsPods = world.nowMs >= startsMs.getOrInsertComputed(components, draw);
+    }
+  };
 }
 
 /** Ignores the error of a user's write that lost a race. */
