@@ -133,6 +133,23 @@ Deno.test("etcd is not bootstrapped on a second machine when the first is unreac
   await harness.eventuallyWaits(CONTROLLER, "c", () => strictEqual(calls.at(-1), "b"));
 });
 
+Deno.test("etcd counts as bootstrapped once another has joined, even if the first member is lost", async () => {
+  const { calls, harness } = startFixture(1_000);
+  await using _ = harness;
+  await harness.create(Cluster, "c", {});
+  await createMachine(harness, "a", Stage.RUNNING);
+  await harness.eventuallyWaits(CONTROLLER, "c", () => strictEqual(calls[0], "a"));
+  await harness.update(TalosSessionStatus, "a", { connected: false });
+  await createMachine(harness, "b", Stage.RUNNING);
+  await harness.update(ClusterMachineStatus, "b", { stage: Stage.RUNNING, ready: true });
+  await harness.eventually(
+    ClusterBootstrapStatus,
+    "c",
+    ({ spec }) => strictEqual(spec.bootstrapped, true),
+  );
+  strictEqual(calls.includes("b"), false);
+});
+
 Deno.test("etcd is started anew after the last control plane has left", async () => {
   const { calls, harness } = startFixture();
   await using _ = harness;

@@ -3,8 +3,13 @@
 // A few seeds of the simulations of a cluster's life. "deno task simulate NAME" runs more.
 
 import { deepStrictEqual } from "node:assert/strict";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { simulateClusters } from "./clusters/life.ts";
+import { MembershipOracle } from "./clusters/oracle.ts";
+import { NO_ANSWER } from "./server/network.ts";
 import { simulateSeeds } from "./simulate.ts";
+import { plugIn, startCluster } from "./world/cluster.ts";
+import { MINUTE_MS } from "./world/site.ts";
 
 /** Lets 10 ms of real time pass at each reading of the clock, as on a busy host. */
 async function onBusyHost<T>(run: () => Promise<T>): Promise<T> {
@@ -21,6 +26,35 @@ Deno.test("the cluster simulation repeats for a seed, also on a busy host", asyn
 
 Deno.test("clusters converge, start etcd once, keep its quorum and leave nothing behind", () =>
   simulateSeeds("clusters", 15, 2));
+
+Deno.test("the last API server stays until another is ready, despite failed calls and restarts", async () => {
+  await using site = await startCluster({ controlPlanes: 1, workers: 0 });
+  const { world, user } = site;
+  const [old, next] = [world.machine("cp-1"), plugIn(world)];
+  new MembershipOracle(site);
+  let [startsPods, failsReads] = [false, false];
+  site.onStep.push(() => next.components && (next.components.startsPods = startsPods));
+  site.wrapPorts = ({ talos, ...ports }) => ({
+    ...ports,
+    talos: {
+      ...talos,
+      readComponents: (...args) =>
+        failsReads ? Promise.reject(NO_ANSWER) : talos.readComponents(...args),
+    },
+  });
+  await user.add(next, true);
+  await site.until("the new machine votes", () => next.member?.isLearner === false);
+  await user.delete(MachineSetNode, old.id);
+  const stays = () => site.calls.to(old, "cordon", "remove member").length === 0;
+  await site.keeps("the old machine stays", stays, 2 * MINUTE_MS);
+  await site.stopServer();
+  old.tunnelCutUntilMs = world.nowMs + 20_000;
+  await site.keeps("it stays while it reconnects", stays, MINUTE_MS);
+  failsReads = true;
+  await site.keeps("it stays while calls fail", stays, MINUTE_MS);
+  [startsPods, failsReads] = [true, false];
+  await site.until("it leaves", () => old.config === undefined);
+});
 
 Deno.test("importing and detaching a cluster changes no machine, whenever the server is killed", () =>
   simulateSeeds("adoption", 12, 4));

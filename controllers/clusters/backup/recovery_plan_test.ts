@@ -31,6 +31,7 @@ function plan(
   const { action, spec } = planRecovery(create(RunSchema, run), seen, NOW_MS);
   if (action?.kind === "leave") return `leave ${action.machine.id}`;
   if (action?.kind === "wipe") return `wipe ${action.machines.map(({ id }) => id)}`;
+  if (spec.phase === Phase.WIPING && run.phase !== Phase.WIPING) return "wipe again";
   return spec.admitted === (run.admitted ?? "") ? "wait" : `admit ${spec.admitted}`;
 }
 
@@ -45,6 +46,12 @@ Deno.test("members leave the old etcd until two remain, if it can spare them", (
   deepStrictEqual(plan(run, ["data", "data", "data"]), "wipe a,b,c");
   deepStrictEqual(plan({ ...run, without: ["c"], stale: ["c"] }, [3, 3, "away"]), "wipe a,b");
   deepStrictEqual(plan(run, ["stopped", "stopped"]), "wipe a");
+});
+
+Deno.test("the wipes begin again if the old etcd returns before the new one has started", () => {
+  const run = { phase: Phase.RESTORING, first: "a", stale: ["b"], without: ["b"], stepStarted };
+  deepStrictEqual(plan(run, ["empty", "away"]), "wait");
+  deepStrictEqual(plan(run, ["empty", "data"]), "wipe again");
 });
 
 Deno.test("control planes that return together are wiped in turn", () => {
