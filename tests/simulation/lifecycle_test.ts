@@ -47,6 +47,8 @@ Deno.test("the last API server stays until another is ready, despite failed call
   await user.delete(MachineSetNode, old.id);
   const stays = () => site.calls.to(old, "cordon", "remove member").length === 0;
   await site.keeps("the old machine stays", stays, 2 * MINUTE_MS);
+  site.isUnhealthy = (machine) => machine === old && !startsPods;
+  await site.keeps("it stays while it is not ready", stays, MINUTE_MS);
   await site.stopServer();
   old.tunnelCutUntilMs = world.nowMs + 20_000;
   await site.keeps("it stays while it reconnects", stays, MINUTE_MS);

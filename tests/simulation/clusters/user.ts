@@ -20,8 +20,8 @@ import {
 } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetAllocation } from "../../../resources/cluster/machine_set_statuses.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
-import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ANNOTATION_REPLACE, LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import { createCluster, createSet, LAYOUT, plugIn } from "../world/cluster.ts";
 import type { RolloutSite } from "../world/site.ts";
 import { CLUSTER, setOf } from "../world/world.ts";
@@ -154,7 +154,7 @@ async function askReplacement(site: RolloutSite, node: Node, hasClass: boolean):
   });
 }
 
-/** Handles the cases that need a person: releases lost machines, adds missing ones, and reverts an untested patch. */
+/** Handles the cases that need a person: releases lost machines, adds missing ones, and approves an untested patch. */
 export async function resolveBlockers(site: RolloutSite): Promise<void> {
   const { state, machines } = site.world;
   const isFree = (id: string): boolean => peekResource(state, MachineSetNode, id) === undefined;
@@ -177,9 +177,15 @@ export async function resolveBlockers(site: RolloutSite): Promise<void> {
       await replaceResource(state, MachineSetNode, node, { spec: {}, annotations });
     }
   }
-  for (const { id, code } of site.server?.waits ?? []) {
+  for (const { id, code, reason } of site.server?.waits ?? []) {
     const cluster = peekResource(state, ClusterMachine, id)?.metadata.labels[LABEL_CLUSTER];
-    if (code === "ChangeUntested" && cluster) await site.user.delete(ConfigPatch, cluster);
+    const [, risk] = code === "ChangeUntested" && /rollout approve ([\w-]+)/.exec(reason) || [];
+    if (risk === undefined || cluster === undefined) continue;
+    site.world.command("approves", risk);
+    await site.user.put(RiskAcknowledgement, risk, {
+      spec: {},
+      labels: { [LABEL_CLUSTER]: cluster },
+    });
   }
   const isShort = listResources(state, MachineSetAllocation).some(({ spec }) => spec.missing > 0);
   if (isShort && !machines.some(({ id }) => isFree(id) && !lost.includes(id))) plugIn(site.world);
