@@ -147,8 +147,11 @@ export interface Observation {
   awaitsJobs(round: string | undefined): boolean;
   /** The keys of the health checks that have this outcome in their published status. */
   checkKeys(outcome: "passing" | "notPassing"): string[];
-  /** The steps that the cluster needs besides its version changes. */
-  needs(): { readonly backup: boolean; readonly checks: boolean };
+  /**
+   * The steps that the cluster needs besides its version changes. `backup` is unknown until a server
+   * that has started has checked the backup location.
+   */
+  needs(): { readonly backup: boolean | undefined; readonly checks: boolean };
 }
 
 /** Observes a cluster for a staged upgrade; `undefined` if it does not exist or is being deleted. */
@@ -217,7 +220,7 @@ export function observeCluster(
     },
     needs: () => ({
       backup: listResources(state, EtcdBackupStoreStatus)
-        .some(({ spec }) => spec.configurationName !== "disabled"),
+        .map(({ spec }) => spec.configurationName !== "disabled")[0],
       checks: listChecks().length > 0 || healthChecks !== undefined,
     }),
   };

@@ -89,8 +89,9 @@ function stepsOf(
   seen: Observation,
   path: readonly Versions[],
   areManifestsDue: boolean,
+  hadBackup = false,
 ): StagedUpgradeStep[] {
-  const { backup, checks } = seen.needs();
+  const { backup = hadBackup, checks } = seen.needs();
   const steps: StagedUpgradeStep[] = [];
   let at = seen.versions;
   const add = (kind: Kind): void => {
@@ -132,7 +133,8 @@ export function replan(
   if ("code" in path) return path;
   const areManifestsDue = versions.kubernetesVersion !== cluster.kubernetesVersion ||
     cluster.steps.some((step) => step.kind === Kind.MANIFESTS && isSameVersions(step, cluster));
-  cluster.steps = stepsOf(seen, path, areManifestsDue);
+  const hadBackup = cluster.steps.some(({ kind }) => kind === Kind.BACKUP);
+  cluster.steps = stepsOf(seen, path, areManifestsDue, hadBackup);
   cluster.step = 0;
   cluster.talosVersion = versions.talosVersion;
   cluster.kubernetesVersion = versions.kubernetesVersion;
