@@ -12,8 +12,8 @@ import { MINUTE_MS } from "../world/site.ts";
 import { NEXT } from "./operations.ts";
 
 Deno.test("a rolled-back worker that waits for the budget leaves its slot to the broken ones", async () => {
-  const profile = { controlPlanes: 1, workers: 3, budget: 1 };
-  await using site = new Site(8, { ...profile, hasWindows: false, hasAddressList: false });
+  const profile = { controlPlanes: 1, workers: 3, budget: 1, isStrict: true, hasWaves: false };
+  await using site = new Site(5, { ...profile, hasWindows: false, hasAddressList: false });
   const { user } = site;
   await createCluster(site);
   await waitUntil(site, MINUTE_MS);
@@ -28,7 +28,7 @@ Deno.test("explain offers no undo for a rollback of Kubernetes that fails", asyn
   await using fixture = await startFixture({ controlPlanes: 1, workers: 1, spares: 0 });
   const { site } = fixture;
   const explainFailure = async (): Promise<string> => {
-    await fixture.wait(1);
+    await fixture.wait(6);
     await site.until("it fails", () => site.waitCodes.includes("KubernetesUpgradeFailed"));
     return (await fixture.run(["explain", "one"])).output;
   };
