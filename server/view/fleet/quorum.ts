@@ -2,6 +2,8 @@
 
 /** Judges etcd's quorum from the stored statuses, for advice. Guards ask etcd itself. @module */
 
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { EtcdRoster } from "../../../resources/cluster/control_plane.ts";
 import {
   etcdFaultOf,
   isEtcdMember,
@@ -14,7 +16,11 @@ import { EtcdRecoveryStatus, isRestoring } from "../../../resources/backup/etcd_
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { memberStateOf } from "../../../resources/cluster/member_state.ts";
-import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { type FindMachine, isConnected, type Row } from "./row.ts";
 
@@ -41,13 +47,26 @@ export function listVoters(reader: Reader, cluster: string): Voter[] {
   const labels = { [LABEL_CLUSTER]: cluster, [LABEL_CONTROL_PLANE_ROLE]: "" };
   return listResources(reader, ClusterMachineStatus, labels).flatMap((member): Voter[] => {
     const machine = reader.findMachine(member.metadata.id);
-    const isMember = isEtcdMember(member) && memberStateOf(member) !== "departed";
+    const isMember = isEtcdMember(member) && memberStateOf(member) !== "departed" &&
+      !hasLeftEtcd(reader, member);
     if (machine === undefined || !isMember || stale.includes(machine.id)) return [];
     if (isConnected(machine) && isEtcdRunning(member)) {
       return [{ machine, health: etcdFaultOf(member) === "" ? "healthy" : "unhealthy" }];
     }
     return [{ machine, health: staysDown(machine) ? "down" : "unknown" }];
   });
+}
+
+/** A restored server does not know of a removal since its backup, but etcd's list of members does. */
+function hasLeftEtcd(
+  reader: Reader,
+  { metadata, spec }: Resource<typeof ClusterMachineStatus>,
+): boolean {
+  if (!spec.isRemoved) return false;
+  const { members = [], error = "" } =
+    peekResource(reader, EtcdRoster, metadata.labels[LABEL_MACHINE_SET] ?? "")?.spec ?? {};
+  return error === "" && members.length > 0 &&
+    members.every(({ machine }) => machine !== "" && machine !== metadata.id);
 }
 
 function staysDown({ isDown, state, flags }: Row): boolean {

@@ -69,3 +69,20 @@ Deno.test("full etcd: a defragmentation that waits is not advised again", async 
   await fixture.run(["cluster", "defragment", "one", "--now"]);
   doesNotMatch(await explain(), /defragment one --now/);
 });
+
+Deno.test("a restored server offers to release a dead control plane that has left etcd since", async () => {
+  await using fixture = await startFixture({ workers: 1, spares: 0 });
+  fixture.kill("cp-3");
+  await fixture.wait(2);
+  const restore = fixture.backUpServer();
+  await fixture.remove("cp-3");
+  await fixture.site.until("it has left etcd", () => fixture.world.etcd.members.length === 2);
+  await restore();
+  await fixture.wait(2);
+  await fixture.remove("cp-3");
+  await fixture.ctl("rollout resume one");
+  await fixture.remove("cp-2");
+  await fixture.site.until("one member is left", () => fixture.world.etcd.members.length === 1);
+  await fixture.wait(20);
+  match((await fixture.run(["explain", "one"])).output, /machine release/);
+});
