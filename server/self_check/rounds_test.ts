@@ -41,7 +41,10 @@ Deno.test("a name is reported once it keeps failing, unless it has never resolve
   known.clear();
   await clock.pass(5 * MINUTE_MS);
   // The next process knows the name too.
-  match(await verdictOf(namesCheck(state, hosts, lookup)), /join\.example no longer .*\[a]/);
+  match(
+    await verdictOf(namesCheck(state, hosts, lookup)),
+    /join\.example no longer .*\[a] blocks joins/,
+  );
   known.add("join.example");
   await clock.pass(15_000);
   deepStrictEqual(faults.seen, ["observed ServerNameNotResolved", "gone ServerNameNotResolved"]);
@@ -85,6 +88,6 @@ Deno.test("only the expired certificate of the join port explains a silent machi
       { port: 8090, isForMachines: true, expiresMs: join },
     ], () => 100));
   strictEqual(await check(NaN, 200), "passed");
-  match(await check(0, 200), /port 443 expired at 1970-01-01 00:00 UTC \[]/);
-  match(await check(0, 0), /port 8090 expired .*\[a]/);
+  match(await check(0, 200), /port 443 expired at 1970-01-01 00:00 UTC \[]$/);
+  match(await check(0, 0), /port 8090 expired .*\[a] blocks joins/);
 });

@@ -49,5 +49,7 @@ export class Fleet {
 export async function verdictOf(check: SelfCheck): Promise<string> {
   const verdict = await check.run(new AbortController().signal);
   if (typeof verdict === "string") return verdict;
-  return `${verdict.reason.message} [${verdict.machines.join("")}]`;
+  return `${verdict.reason.message} [${verdict.machines.join("")}]${
+    verdict.blocksJoins ? " blocks joins" : ""
+  }`;
 }

@@ -5,6 +5,7 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { parseMachineId } from "../../../lib/base/ids.ts";
 import { type Reason, subjectsOf } from "../../../lib/base/reason.ts";
+import { shellWord } from "../../../lib/base/shell.ts";
 import type { ControllerWaitSpec } from "../../../proto/gen/batuta/engine_pb.ts";
 import { MachineFlag, MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import { generalMessage, withHostNames } from "../../../resources/machine/host_names.ts";
@@ -55,6 +56,8 @@ export interface FindingReader extends StateView {
 /** The API answers some seconds after its control plane is ready, and after a start of the server. */
 const API_GRACE_MS = 15_000;
 
+const CLUSTER_IN_COMMAND = /(?<="batuta ctl [a-z]+ [a-z-]+ )CLUSTER\b/g;
+
 /** The finding for a reason about the resource with this ID. */
 export function findingOf(
   findMachine: FindMachine,
@@ -62,7 +65,10 @@ export function findingOf(
   reason: Reason,
 ): Finding {
   const machine = parseMachineId(id) === undefined ? undefined : findMachine(id);
-  const named = (text: string): string => withHostNames(text, (other) => findMachine(other)?.name);
+  // A machine's status may quote a command, and does not know the name of its cluster.
+  const named = (text: string): string =>
+    withHostNames(text, (other) => findMachine(other)?.name)
+      .replace(CLUSTER_IN_COMMAND, (word) => machine?.cluster ? shellWord(machine.cluster) : word);
   return {
     reason: { ...reason, message: named(reason.message) },
     general: named(machine ? generalMessage(reason.message, id, machine.name) : reason.message),

@@ -94,7 +94,10 @@ export async function readExplanation(
     severity === "actionRequired" && causedBy === null && remedies.length === 0
   );
   fixture.site.expect(`${unhelped?.code} has a remedy`, unhelped === undefined);
-  fixture.site.expect("explain prints no placeholder", !/<[a-z]+>/.test(explanation.text));
+  fixture.site.expect(
+    "explain prints no placeholder",
+    !/<[a-z]+>|\bCLUSTER\b/.test(explanation.text),
+  );
   return explanation;
 }
 
