@@ -141,7 +141,9 @@ async function previewsRenderings({ cluster, file, expect }: Fixture): Promise<v
     "{apiVersion: v1alpha1, kind: EnvironmentConfig, variables: {A: hidden-value}}",
   );
   await expect({ config: [byAddress] }, 1, [/SERIOUS .*EnvironmentConfig: .*requires Talos 1.13/]);
-  await expect({ config: [byAddress], talos: "1.13.2" }, 0, [/Upgrade to Talos 1.13.2 before/]);
+  await expect({ config: [byAddress], talos: "1.13.2" }, 0, [
+    /and 1.13.2 accepts it\n +Upgrade Talos before/,
+  ]);
   const foreign = render(name, renderConfig(await newBundle(), "worker", [], "v1.12.11"));
   await expect({ config: [foreign] }, 1, [/SERIOUS .*other keys and certificates than the nodes/]);
 }
