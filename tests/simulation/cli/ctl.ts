@@ -34,7 +34,7 @@ export async function runCtl(
   args: readonly string[],
   timeoutMs: number,
 ): Promise<CtlResult> {
-  await loadImplementations();
+  await loadImplementations(args[0]);
   const interrupt = new AbortController();
   const ctl = withoutExit(ctlCommand(args[0]));
   ctl.setOptionValue("openLocalChannel", () => openLocalChannel(services, interrupt.signal));
@@ -56,28 +56,47 @@ export async function runCtl(
   return { outcome, output };
 }
 
-let loading: Promise<unknown> | undefined;
+/** The folders of `cli/ctl` that most tests use. */
+const USUAL_FOLDERS = [
+  "cluster",
+  "explain",
+  "history",
+  "machine",
+  "maintenance",
+  "patch",
+  "risk",
+  "rollout",
+  "settings",
+  "staged_upgrades",
+  "adoption",
+];
+
+/** The further folders of a command. */
+const FOLDERS: Readonly<Record<string, readonly string[]>> = {
+  apply: ["resource", "template"],
+  backup: ["backup"],
+  diff: ["resource", "template"],
+  doctor: ["doctor", "../../server/view/doctor"],
+  get: ["resource"],
+  notification: ["notifications"],
+  secret: ["secret"],
+  site: ["site"],
+  source: ["git_sources", "../../controllers/fleet/git_sources"],
+  template: ["template"],
+};
+
+const loaded = new Set<string>();
 
 /** Commands import their code when they run. That takes real time, in which virtual time would pass. */
-function loadImplementations(): Promise<unknown> {
-  const folders = [
-    "cluster",
-    "explain",
-    "history",
-    "machine",
-    "maintenance",
-    "patch",
-    "risk",
-    "rollout",
-    "settings",
-    "staged_upgrades",
-    "adoption",
-  ];
-  return loading ??= Promise.all(folders.flatMap((name) => {
+async function loadImplementations(command = ""): Promise<void> {
+  const names = [...USUAL_FOLDERS, ...FOLDERS[command] ?? []].filter((name) => !loaded.has(name));
+  await Promise.all(names.flatMap((name) => {
     const folder = new URL(`../../../cli/ctl/${name}/`, import.meta.url);
-    return [...Deno.readDirSync(folder)].filter(({ name }) => !/(_test|testing)\.ts$/.test(name))
+    return [...Deno.readDirSync(folder)]
+      .filter(({ name, isFile }) => isFile && !/_test\.ts$|testing/.test(name))
       .map(({ name }) => import(new URL(name, folder).href));
   }));
+  for (const name of names) loaded.add(name);
 }
 
 function withoutExit(command: CommandUnknownOpts): CommandUnknownOpts {
@@ -95,6 +114,8 @@ function redirectProcess(clock: Clock, write: (text: string) => void): Disposabl
   replace(Date, "now", () => clock.nowMs());
   replace(systemClock, "sleep", (ms, signal) => clock.sleep(ms, signal));
   replace(Deno, "exitCode", 0);
+  // Such a timer ends with its process.
+  replace(Deno, "unrefTimer", (timer) => cleanup.defer(() => clearTimeout(timer)));
   replace(
     Deno,
     "connect",

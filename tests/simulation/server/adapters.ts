@@ -152,7 +152,7 @@ export class Adapters {
         network: { hostname: machine.hostname, addresses: [`${machine.address}/24`] },
       },
       labels: {
-        ...machine.isProvided ? machine.origin : { pool: "" },
+        ...machine.isProvided ? machine.origin : machine.labels,
         ...isConnected && { [LABEL_CONNECTED]: "" },
         ...labels ?? (isFree ? { [LABEL_AVAILABLE]: "", [LABEL_READY_TO_USE]: "" } : {}),
       },

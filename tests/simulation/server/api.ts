@@ -57,7 +57,7 @@ export interface Api {
   readonly nodePort: NodePort;
   readonly requestPort: RequestPort;
   /** Creates all services that the CLI calls. */
-  createServices(runtime: ServiceParts["runtime"]): Service[];
+  createServices(own: Pick<ServiceParts, "requests" | "runtime">): Service[];
   /** A write without a plan, as from `omnictl`. */
   write(verb: "create" | "update", draft: ResourceDraft): Promise<void>;
   /** A deletion without a plan. */
@@ -101,14 +101,12 @@ export function createApi(network: Network, ports: Ports, mayFail: () => void): 
   const changeSetService = createChangeSetService(changeSets, run);
   const changes = createChangePort(authorizer, changeSets);
   return {
-    createServices: (
-      runtime,
-    ) => [
+    createServices: (own) => [
       changeSetService,
       createPreviewService({ ...parts, ...sources }, changeSets.preview),
       operations,
       bootIdService(network),
-      ...createCliServices({ ...parts, changes, runtime, signal }),
+      ...createCliServices({ ...parts, ...own, changes, changeSets, signal }),
     ],
     changeSets: clientOf(changeSetService, caller),
     machines: clientOf(operations, caller),

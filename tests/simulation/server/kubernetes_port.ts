@@ -145,6 +145,6 @@ function listObjects(world: World, { cluster }: KubernetesTarget, path: string):
         volume.listReplicas((id) => world.machine(id).nodeName)
       );
     default:
-      return [];
+      return world.objects.get(collection ?? "") ?? [];
   }
 }

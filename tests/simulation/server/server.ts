@@ -143,7 +143,8 @@ export class Server {
 
   /** The services that the CLI calls. */
   get services(): readonly Service[] {
-    return this.#services ??= this.api.createServices(this.#runtime);
+    const own = { runtime: this.#runtime, requests: this.syncRequests };
+    return this.#services ??= this.api.createServices(own);
   }
 
   get isDead(): boolean {

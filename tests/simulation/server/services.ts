@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The services that only the CLI calls: resources, views, the history and staged upgrades. @module */
+/** The services that only the CLI calls: resources, views, the history, secrets, and those of a fleet. @module */
 
+import { createScan, type Scan } from "../../../controllers/fleet/alerts/scan.ts";
+import type { SyncRequests } from "../../../controllers/fleet/git_sources/sync_requests.ts";
 import type { ChangePort } from "../../../controllers/shared/change_port.ts";
 import { silentLogger } from "../../../lib/base/log.ts";
 import { createStateService } from "../../../lib/cosi/remote/service.ts";
@@ -13,9 +15,17 @@ import { createYamlSpecOf } from "../../../server/api/yaml.ts";
 import type { ChangeHistory } from "../../../server/changes/history/change_history.ts";
 import { EventPages } from "../../../server/changes/history/event_pages.ts";
 import { readableChanges } from "../../../server/changes/history/readable.ts";
+import { parseConfig } from "../../../server/config/parse_config.ts";
+import { createGitSourceService } from "../../../server/services/git_sources/service.ts";
 import { createHistoryService } from "../../../server/services/history/service.ts";
+import { createNotificationService } from "../../../server/services/notifications/service.ts";
+import {
+  createSecretService,
+  type SecretServiceOptions,
+} from "../../../server/services/secrets/service.ts";
 import { createStagedUpgradeService } from "../../../server/services/staged_upgrades/service.ts";
 import { Announcements } from "../../../server/view/announcement_feed.ts";
+import { readOpenProblems } from "../../../server/view/explain/open_problems.ts";
 import { shareFleet } from "../../../server/view/fleet/table.ts";
 import { createViewService, type ViewOptions } from "../../../server/view/service.ts";
 
@@ -27,10 +37,19 @@ export interface ServiceParts extends
   > {
   readonly book: ChangeHistory;
   readonly changes: ChangePort;
+  readonly changeSets: SecretServiceOptions["changeSets"];
+  readonly requests: SyncRequests;
 }
 
 /** How long the history keeps a change. No run takes longer. */
 export const RETENTION_MS = 24 * 3_600_000;
+
+/** The configuration file, which only `doctor` reads. */
+const CONFIG = JSON.stringify({
+  machineApiAdvertisedUrl: "grpc://server.example:8090",
+  wireguard: { advertisedEndpoint: "server.example:50180" },
+  state: { sqlite: { path: "/state.sqlite" }, key: { env: "KEY" } },
+});
 
 /** Stands in for a part that the simulated server lacks, and throws when it is used. */
 function absent<T extends object>(name: string): T {
@@ -39,6 +58,13 @@ function absent<T extends object>(name: string): T {
       throw new TypeError(`The simulated server has no ${name}`);
     },
   });
+}
+
+/** The scan of a server's state for events, without certificates that could expire. */
+export function scanOf(parts: Pick<ServiceParts, "clock" | "signal" | "state">): Scan {
+  const fleet = shareFleet(parts);
+  const problems = () => readOpenProblems({ ...parts, fleet });
+  return createScan({ ...parts, fleet: () => fleet({}), problems, expiries: () => [] });
 }
 
 /** Creates the services. */
@@ -60,6 +86,9 @@ export function createCliServices(parts: ServiceParts): Service[] {
       secretsOf: () => [],
     }),
     createStagedUpgradeService(parts),
+    createSecretService(parts),
+    createNotificationService({ ...parts, scan: scanOf(parts) }),
+    createGitSourceService({ ...parts, url: "https://server.example" }),
     createViewService({
       ...parts,
       yamlSpecOf,
@@ -67,7 +96,12 @@ export function createCliServices(parts: ServiceParts): Service[] {
       log: silentLogger,
       fleet: shareFleet(parts),
       announcements: new Announcements(),
-      doctor: absent("configuration file"),
+      doctor: {
+        config: parseConfig(CONFIG),
+        configPath: undefined,
+        expiries: () => [],
+        listerOf: () => Promise.resolve(() => Promise.resolve([])),
+      },
       logs: absent("logs"),
       usage: absent("usage samples"),
     }),

@@ -105,18 +105,28 @@ export class Fixture implements AsyncDisposable {
     return result;
   }
 
-  /** Runs the words after `batuta ctl`, which must succeed, and returns the output. The word `FILE` names a file with this text. */
-  async ctl(line: string, file = ""): Promise<string> {
+  /** Runs the words after `batuta ctl`, which may fail. The word `FILE` names a file with this text. */
+  async attempt(line: string, file = ""): Promise<CtlResult> {
     using cleanup = new DisposableStack();
     const path = cleanup.adopt(Deno.makeTempFileSync({ suffix: ".yaml" }), Deno.removeSync);
     Deno.writeTextFileSync(path, file);
-    const { outcome, output } = await this.run(
-      splitWords(line).map((word) => word === "FILE" ? path : word),
-    );
+    return await this.run(splitWords(line).map((word) => word === "FILE" ? path : word));
+  }
+
+  /** The output of a command that must succeed. */
+  async ctl(line: string, file = ""): Promise<string> {
+    const { outcome, output } = await this.attempt(line, file);
     this.site.expect(
       `the staging runs "${line}": ${output.trim().split("\n").at(-1)}`,
       outcome === "succeeded",
     );
+    return output;
+  }
+
+  /** The output of a command that must fail. */
+  async refused(line: string, file = ""): Promise<string> {
+    const { outcome, output } = await this.attempt(line, file);
+    this.site.expect(`"${line}" fails`, outcome === "failed");
     return output;
   }
 

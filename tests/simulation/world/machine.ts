@@ -99,6 +99,8 @@ export class Machine {
   keepsKey = false;
   /** The labels of its provider and its request, if a provider has made it. */
   origin: Readonly<Record<string, string>> = {};
+  /** The labels that its owner has set. A server reads them when it first hears of the machine. */
+  labels: Readonly<Record<string, string>> = { pool: "" };
   /** It has been in the cluster. */
   wasUsed = false;
   boots = 1;

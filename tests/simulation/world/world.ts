@@ -6,6 +6,7 @@ import { hardwareUuidOf } from "../../../resources/link/identity.ts";
 import { Link } from "../../../resources/link/link.ts";
 import type { StoredBackup } from "../../../adapters/backups/archive.ts";
 import { commitOf } from "../../../adapters/git/testing_checkout.ts";
+import type { Tree } from "../../../adapters/kubernetes/objects.ts";
 import { createState, type StateCore } from "../../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
 import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
@@ -76,6 +77,8 @@ export class World {
   /** By the UUID of their machine. */
   readonly nodes = new Map<string, Node>();
   volumes: Volume[] = [];
+  /** Further Kubernetes objects, by the path of their collection. */
+  readonly objects = new Map<string, Tree[]>();
   /** As with Longhorn's default, a PodDisruptionBudget keeps the last replica from a drain. */
   readonly protectsLastReplica: boolean;
   /** The next server stores its waits, which `explain` needs and which takes time. */
