@@ -12,7 +12,7 @@ import {
   type MachineService,
 } from "../../proto/gen/talos/machine_pb.ts";
 import type { Handlers } from "../../lib/rpc/grpc/service.ts";
-import { type Boot, clusterIdOf } from "../boot/boot.ts";
+import type { Boot } from "../boot/boot.ts";
 import { pause, scaled } from "../boot/timing.ts";
 import { dialEtcd } from "../etcd/client.ts";
 import type { Alarm } from "../etcd/databases.ts";
@@ -68,8 +68,6 @@ export function etcdHandlers(boot: Boot): MachineHandlers {
     },
     etcdRemoveMemberByID: async ({ memberId }, { signal }) => {
       (await dialEtcd(boot, "controlPlanes", signal)).remove(memberId);
-      const { realDatabases } = boot.core.world.cluster(clusterIdOf(boot) ?? "");
-      await realDatabases?.remove?.(ownEtcd(boot).id, memberId);
       return { messages: [{}] };
     },
     etcdAlarmList: async (_, { signal }) => {

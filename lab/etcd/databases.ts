@@ -39,15 +39,11 @@ export interface DatabaseBackend {
   disarm(id: bigint): readonly Alarm[] | Promise<readonly Alarm[]>;
   /** Connects to a real member's client port, without TLS. */
   dial?(id: bigint): Promise<ByteStream>;
-  /** Asks a real member to remove another. */
-  remove?(id: bigint, removed: bigint): Promise<void>;
 }
 
 interface File {
   sizeBytes: number;
   quotaBytes: number;
-  /** Compacted pages that the member still reports as in use, because no write has followed. */
-  staleBytes?: number;
   /** Resolves when the running defragmentations have ended. */
   blocked?: Promise<void> | undefined;
 }
@@ -67,8 +63,6 @@ export class EtcdDatabases implements DatabaseBackend {
   readonly #changed: () => void;
   readonly #nowMs: () => number;
   #inUseBytes = INITIAL_BYTES;
-  /** The part of the bytes in use that old revisions take. */
-  #historyBytes = 0;
   #compactedRevision = 0n;
   #alarms: Alarm[] = [];
   /** The newest revision. */
@@ -86,8 +80,8 @@ export class EtcdDatabases implements DatabaseBackend {
   }
 
   status(id: bigint): DatabaseStatus {
-    const { sizeBytes = this.#inUseBytes, staleBytes = 0 } = this.#files.get(id) ?? {};
-    return { sizeBytes, inUseBytes: this.#inUseBytes + staleBytes, alarms: this.#alarms };
+    const { sizeBytes = this.#inUseBytes } = this.#files.get(id) ?? {};
+    return { sizeBytes, inUseBytes: this.#inUseBytes, alarms: this.#alarms };
   }
 
   async defragment(id: bigint, sleep: (realMs: number) => Promise<void>): Promise<void> {
@@ -96,7 +90,6 @@ export class EtcdDatabases implements DatabaseBackend {
     const copied = (file.blocked ?? Promise.resolve()).then(async () => {
       await sleep(1_000 + this.#inUseBytes / COPIED_BYTES_PER_MS);
       file.sizeBytes = this.#inUseBytes;
-      file.staleBytes = 0;
     });
     const blocked = file.blocked = copied.catch(() => {}).then(() => {
       if (file.blocked === blocked) file.blocked = undefined;
@@ -129,32 +122,16 @@ export class EtcdDatabases implements DatabaseBackend {
     this.#inUseBytes = Math.min(wanted, Math.max(this.#inUseBytes, full?.[1].quotaBytes ?? wanted));
     for (const file of this.#files.values()) {
       file.sizeBytes = Math.max(file.sizeBytes, this.#inUseBytes);
-      file.staleBytes = 0;
     }
     if (full !== undefined) this.raise({ memberId: full[0], type: "NOSPACE" });
   }
 
-  /** Rewrites existing keys, which adds only old revisions. */
-  rewrite(bytes: number): void {
-    const before = this.#inUseBytes;
-    this.write(bytes);
-    this.#historyBytes += this.#inUseBytes - before;
-  }
-
-  /** Serves a client's compaction, which works also during the alarm `NOSPACE`. */
+  /** Serves a client's compaction, which works also during the alarm `NOSPACE`. No revision is old. */
   compactTo(revision: bigint): void {
     if (revision <= this.#compactedRevision) {
       throw new CodedError("outOfRange", "etcdserver: mvcc: required revision has been compacted");
     }
     this.#compactedRevision = revision;
-    for (const file of this.#files.values()) file.staleBytes = this.#historyBytes;
-    this.compact(this.#historyBytes);
-  }
-
-  /** Frees pages, as a compaction does. The files keep their sizes. */
-  compact(bytes: number): void {
-    this.#inUseBytes = Math.max(INITIAL_BYTES, this.#inUseBytes - bytes);
-    this.#historyBytes = Math.max(0, this.#historyBytes - bytes);
   }
 
   raise(alarm: Alarm): void {
@@ -167,7 +144,6 @@ export class EtcdDatabases implements DatabaseBackend {
     for (const id of this.#files.keys()) if (!ids.includes(id)) this.#files.delete(id);
     if (ids.length > 0) return;
     this.#inUseBytes = INITIAL_BYTES;
-    this.#historyBytes = 0;
     this.disarm();
   }
 }

@@ -118,10 +118,7 @@ async function startRealSite(cleanup: AsyncDisposableStack) {
   ok(member && machine);
   const balancer = await findResource(site.state, LoadBalancerConfig, CLUSTER);
   const endpoint = new URL(balancer?.spec.siderolinkEndpoint ?? "").host;
-  const isListed = ({ labId }: RealMember) =>
-    site.cluster.etcd.members().some(({ id }) => id === labId);
-  const statuses = () =>
-    Promise.all(members.filter(isListed).map((each) => each.call("maintenance/status")));
+  const statuses = () => Promise.all(members.map((each) => each.call("maintenance/status")));
   const untilRun = async (what: string, hasDisarmed: boolean): Promise<void> => {
     await site.until(what, async () => {
       const status = await site.status();
@@ -140,79 +137,42 @@ async function startRealSite(cleanup: AsyncDisposableStack) {
   return { site, members, member, statuses, untilRun, startRequests: send };
 }
 
-const REAL = { ignore: programs === undefined };
-
-Deno.test("at 80% of the quota, no request fails (needs Kubernetes and etcd)", REAL, async () => {
+Deno.test("a defragmentation of a real etcd fails no request (needs Kubernetes and etcd)", {
+  ignore: programs === undefined,
+}, async (t) => {
   await using cleanup = new AsyncDisposableStack();
   const { site, members, member, statuses, untilRun, startRequests } = await startRealSite(cleanup);
+  // Only the test starts a run, so none overlaps with the writes that prepare it.
+  await site.run("cluster", "set", CLUSTER, "--defragment", "off");
   ok(await put(member, 120, (index) => `data-${index}`));
-  while (Number((await member.call("maintenance/status")).dbSize) < 0.82 * QUOTA_BYTES) {
-    ok(await put(member, 2, () => "history"));
-  }
-  await compact(member);
-  // A compaction rewrites pages, which can fill the file. That is the next test's case.
-  const sizes = (await statuses()).map(({ dbSize }) => Number(dbSize));
-  ok(sizes.every((size) => size < QUOTA_BYTES - MIB), `the set-up has filled etcd: ${sizes}`);
-  await using requests = startRequests();
-  await untilRun("routine", false);
-  await requests.end();
-  report("routine", requests);
-  deepStrictEqual([requests.reads.failures, requests.writes.failures], [[], []]);
-  const [{ leader } = {}] = await statuses();
-  const last = (await site.status())?.results.at(-1)?.machine;
-  strictEqual(last, members.find(({ realId }) => realId === leader)?.machineId);
-});
 
-Deno.test(
-  "at the quota, only the alarm fails requests (needs Kubernetes and etcd)",
-  REAL,
-  async () => {
-    await using cleanup = new AsyncDisposableStack();
-    const { site, member, untilRun, startRequests } = await startRealSite(cleanup);
-    ok(await put(member, 120, (index) => `data-${index}`));
+  await t.step("the members are defragmented in turn, the leader last", async () => {
+    ok(await put(member, 160, () => "history"));
+    await compact(member);
+    await using requests = startRequests();
+    await site.run("cluster", "defragment", CLUSTER, "--no-wait");
+    await untilRun("routine", false);
+    await requests.end();
+    report("routine", requests);
+    deepStrictEqual([requests.reads.failures, requests.writes.failures], [[], []]);
+    const [{ leader } = {}] = await statuses();
+    const last = (await site.status())?.results.at(-1)?.machine;
+    strictEqual(last, members.find(({ realId }) => realId === leader)?.machineId);
+  });
+
+  await t.step("one rewritten key fills etcd, and only the alarm fails requests", async () => {
     await using requests = startRequests();
     ok(!await put(member, 800, () => "history"));
-    const fullMs = Date.now();
+    const problem = /^batuta_problems\{cluster="one",code="EtcdNoSpace".* 1$/m;
+    await site.until("the alarm is reported", async () => problem.test(await site.readMetrics()));
+    await site.until("a write has failed", () => requests.writes.failures.length > 0);
+    await site.run("cluster", "set", CLUSTER, "--defragment", "auto");
     await untilRun("NOSPACE", true);
-    console.log(`NOSPACE: disarmed after ${Math.round((Date.now() - fullMs) / 1000)} s`);
     await requests.end();
     report("NOSPACE", requests);
     deepStrictEqual(requests.reads.failures, []);
-    ok(requests.writes.failures.length > 0);
     for (const text of requests.writes.failures) match(text, /database space exceeded/);
     ok(await put(member, 1, () => "history"));
     await site.until("the cluster is ready", () => isReady(site.state));
-  },
-);
-
-Deno.test(
-  "one rewritten key fills etcd, which recovers beside a former member (needs Kubernetes and etcd)",
-  REAL,
-  async () => {
-    await using cleanup = new AsyncDisposableStack();
-    const { site, members, member, untilRun } = await startRealSite(cleanup);
-    const dead = site.machines.find(({ uuid }) => uuid === members[2]?.machineId);
-    ok(dead);
-    await dead.powerOff();
-    await members[2]?.stop?.();
-    await site.run(0, "cluster", "scale", CLUSTER, "--remove", dead.uuid, "--yes", "--no-wait");
-    await site.until("the member has left", () => site.cluster.etcd.members().length === 2);
-    ok(!await put(member, 1_000, () => "history"));
-    await untilRun("former member", true);
-    ok(await put(member, 1, () => "history"));
-  },
-);
-
-Deno.test("the guide's commands raise the quota (needs Kubernetes and etcd)", REAL, async () => {
-  await using cleanup = new AsyncDisposableStack();
-  const { site, members, member } = await startRealSite(cleanup);
-  // At first an eighth of the file is free pages, so the server ends the alarm by itself.
-  await site.until("the data fills the quota", async () => {
-    await put(member, 800, () => crypto.randomUUID());
-    return /only a larger quota/.test((await site.status())?.error ?? "");
   });
-  await site.untilReported("EtcdNoSpace", /only a larger quota/);
-  await site.raiseQuota();
-  deepStrictEqual(members.map(({ quotaBytes }) => quotaBytes), Array(3).fill(4096 * MIB));
-  ok(await put(member, 8, (index) => `after-${index}`));
 });

@@ -7,7 +7,7 @@ import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { listResources, within } from "./server_process.ts";
 
 /** The waits that the controllers report now. */
-export async function listWaits(state: State) {
+async function listWaits(state: State) {
   return (await listResources(state, ControllerWait)).map(({ spec }) => spec)
     .filter(({ state }) => state !== "declined");
 }

@@ -4,7 +4,7 @@
  * Gives each of three emulated control planes a real etcd member and a real API server that uses
  * only that member, as on Talos. The lab itself runs one of each for a whole cluster.
  *
- * A reboot restarts the member if its quota has changed. The other processes keep running.
+ * The processes keep running while a machine reboots.
  *
  * @module
  */
@@ -40,7 +40,6 @@ export interface RealMember {
   realId?: string;
   labId?: bigint;
   machineId?: string;
-  quotaBytes?: number;
   stop?: () => Promise<void>;
   plane?: Promise<ControlPlane>;
   /** Calls etcd's JSON API, such as `kv/put`. */
@@ -56,17 +55,16 @@ export async function startRealEtcd(
   const directory = await Deno.makeTempDir();
   cleanup.defer(() => Deno.remove(directory, { recursive: true }));
   const members = await Array.fromAsync({ length: 3 }, createMember);
-  const start = async (member: RealMember, bytes: number): Promise<void> => {
-    if (member.quotaBytes === bytes) return;
-    member.quotaBytes = bytes;
-    await member.stop?.();
+  const start = async (member: RealMember): Promise<void> => {
     const [index, { endpoint, peer }] = [members.indexOf(member), member];
     member.stop = startChild(programs.etcd, [
       ...[`--name=m${index}`, `--data-dir=${directory}/etcd-${index}`],
       ...[`--listen-client-urls=${endpoint}`, `--advertise-client-urls=${endpoint}`],
       ...[`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`],
       `--initial-cluster=${members.map(({ peer }, index) => `m${index}=${peer}`)}`,
-      `--quota-backend-bytes=${bytes}`,
+      `--quota-backend-bytes=${quotaBytes}`,
+      // With the default of a second, a busy host causes elections, which fail requests.
+      ...["--heartbeat-interval=1000", "--election-timeout=20000"],
     ], { endsBy: "KILL" }).close;
     await within(DEADLINE_MS, "etcd has a leader", async () => {
       const status = await member.call("maintenance/status").catch(() => undefined);
@@ -80,9 +78,9 @@ export async function startRealEtcd(
     for (const { plane } of members) await plane?.then(({ close }) => close(), () => {});
     for (const { stop } of members) await stop?.();
   });
-  await Promise.all(members.map((member) => start(member, quotaBytes)));
+  await Promise.all(members.map(start));
   const world = createWorld();
-  const realDatabases = backendOf(members, start);
+  const realDatabases = backendOf(members);
   const joinOf = ({ nodes }: ClusterWorld): RealCluster["join"] => async (machine) => {
     const member = members.find(({ machineId }) => machineId === machine.id);
     ok(member);
@@ -125,10 +123,7 @@ async function createMember(): Promise<RealMember> {
 }
 
 /** Makes the calls that Talos makes, and translates the members' IDs. */
-function backendOf(
-  members: readonly RealMember[],
-  start: (member: RealMember, quotaBytes: number) => Promise<void>,
-): DatabaseBackend {
+function backendOf(members: readonly RealMember[]): DatabaseBackend {
   const own = (id: bigint): RealMember => {
     const member = members.find(({ labId }) => labId === id);
     ok(member);
@@ -140,10 +135,11 @@ function backendOf(
     type: alarm === "NOSPACE" ? alarm : "CORRUPT",
   });
   return {
-    start: (labId, machineId, quotaBytes) => {
+    start: (labId, machineId) => {
       const member = members.find((each) => (each.machineId ?? machineId) === machineId);
       ok(member, "there are only three members");
-      return start(Object.assign(member, { labId, machineId }), quotaBytes);
+      Object.assign(member, { labId, machineId });
+      return Promise.resolve();
     },
     status: async (id) => {
       const status: Reply & { errors?: string[] } = await own(id).call("maintenance/status");
@@ -157,8 +153,6 @@ function backendOf(
       };
     },
     dial: (id) => dialTcp({ hostname: "127.0.0.1", port: Number(new URL(own(id).endpoint).port) }),
-    remove: async (id, removed) =>
-      void await own(id).call("cluster/member/remove", { ID: own(removed).realId }),
     defragment: async (id) => void await own(id).call("maintenance/defragment"),
     disarm: async (id) => {
       const { alarms = [] } = await own(id).call("maintenance/alarm", { action: "GET" });
