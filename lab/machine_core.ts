@@ -57,8 +57,6 @@ export const DEFAULT_PACE: Pace = paceAt(50);
 export interface Quirks {
   /** A control plane reports `running` before etcd is bootstrapped, as the public emulator does. */
   runsWithoutEtcd: boolean;
-  /** The number of resets that are acknowledged but never run. Talos replies before it checks. */
-  ignoredResets: number;
   /** The machine stays off after a reboot with kexec, as some hardware does. */
   hangsInKexec: boolean;
   /** The machine keeps its WireGuard key across reboots and resets. */
@@ -76,7 +74,6 @@ export interface Quirks {
 /** The default behavior, without faults. */
 export const NO_QUIRKS: Readonly<Quirks> = {
   runsWithoutEtcd: false,
-  ignoredResets: 0,
   hangsInKexec: false,
   keepsWireguardKey: false,
   losesStatusEvents: false,

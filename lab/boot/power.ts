@@ -74,10 +74,6 @@ export function requestUpgradeReboot(
  */
 export function requestReset(boot: Boot, request: ResetRequest): void {
   const labels = checkReset(boot, request);
-  if (boot.core.quirks.ignoredResets > 0) {
-    boot.core.quirks.ignoredResets -= 1;
-    return;
-  }
   const isEtcdMember = boot.core.disk.etcdMemberId !== undefined;
   startShutdown(boot, {
     sequence: "reset",
