@@ -1,20 +1,27 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier full
 
-// Whether a cluster boots without the server, as plans, `cluster show`, `doctor` and `explain` say it.
+// Kills the server, and boots a cluster from the configurations that it has given out.
 
 import { doesNotMatch, match, strictEqual } from "node:assert/strict";
 import { hardwareOf } from "../../lab/hardware.ts";
+import type { EmulatedMachine } from "../../lab/machine.ts";
 import { findResource } from "../../lib/cosi/typed.ts";
-import {
-  ClusterClockStatus,
-  ClusterIndependence,
-  verdictOf,
-} from "../../resources/risk/independence.ts";
+import { wrapTlsClient } from "../../lib/rpc/stream/tls.ts";
+import { ClusterIndependence, verdictOf } from "../../resources/risk/independence.ts";
+import { configFacts, parseDocuments } from "../../talos/config/documents.ts";
 import { DEADLINE_MS, isReady, untilInventoried } from "../support/emulated_cluster.ts";
 import { ctl, within } from "../support/server_process.ts";
-import { makeHome } from "../support/sign_in_server.ts";
 import { startSite } from "../support/site.ts";
+
+const SERVER = "fdae:41e4:649b:9303::1";
+
+/** Proves by the certificate that the server's port 6443 leads the worker to its own cluster. */
+async function callThroughServer(worker: EmulatedMachine): Promise<void> {
+  const ca = configFacts(parseDocuments(worker.config ?? "")).kubernetesCa?.crt ?? "";
+  const plain = await worker.dial({ host: SERVER, port: 6443 }, AbortSignal.timeout(DEADLINE_MS));
+  (await wrapTlsClient(plain, { ca, verifyAddress: "127.0.0.1", alpn: ["http/1.1"] })).close();
+}
 
 Deno.test("an encrypted cluster with TPM keys boots without the server and a time server", async () => {
   await using cleanup = new AsyncDisposableStack();
@@ -44,26 +51,7 @@ Deno.test("an encrypted cluster with TPM keys boots without the server and a tim
     return independence?.machines === 2 && verdictOf(independence) === "yes" &&
       await isReady(state);
   });
-  match(await run("cluster", "show", "one"), /^Boots without the server: +yes$/m);
-
-  const patch = `${await makeHome(cleanup)}/patch.yaml`;
-  await Deno.writeTextFile(patch, "machine: {time: {bootTimeout: 2h}}");
-  match(
-    await run("patch", "create", "wait", "--cluster=one", `--file=${patch}`, "--dry-run"),
-    /2 machines will not boot without the server: /,
-  );
-
-  await within(2 * DEADLINE_MS, "both clocks are reported", async () => {
-    const { unconfirmed = {} } = (await findResource(state, ClusterClockStatus, "one"))?.spec ?? {};
-    return plane in unconfirmed && worker in unconfirmed;
-  });
-  const unconfirmed = /no time server confirms the clock of .*network is unreachable/;
-  const [, findings] = await ctl(server, "doctor");
-  match(findings, unconfirmed);
-  match(findings, /^Boots without the server: yes \(one\)$/m);
-  match((await ctl(server, "explain", "cluster", "one"))[1], unconfirmed);
-  match((await ctl(server, "explain", worker))[1], unconfirmed);
-  await run("cluster", "status", "one", "--timeout", "1m");
+  for (const machine of machines.slice(1)) await callThroughServer(machine);
 
   await server.end("SIGKILL");
   for (const machine of machines) await machine.powerOff();

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * A cluster with a real Kubernetes control plane and three storage replicas in three worker sets.
+ * A cluster with a real Kubernetes control plane and two storage replicas in two worker sets.
  *
  * The replicas are pods that the real scheduler and eviction API move. A loop stands in for their
  * operator: it counts the replicas that are down or rebuilding, and reports that in a CephCluster.
@@ -25,7 +25,7 @@ import { createResource, listResources, within } from "../support/server_process
 import { type Site, startSite } from "../support/site.ts";
 import { PACE } from "../support/talos_site.ts";
 
-/** The running site. The last set has two workers, so that its replica can survive a removal. */
+/** The running site. */
 export interface StorageSite extends Site {
   readonly sets: ReadonlyMap<string, readonly EmulatedMachine[]>;
   readonly workers: readonly EmulatedMachine[];
@@ -97,13 +97,10 @@ export async function startStorageSite(
     const data = { name: "vdb", sizeBytes: 2e12, transport: "virtio" };
     return site.startMachine({ hardware: { ...hardware, disks: [...disks, data] } });
   };
-  const sets = new Map([["a", [startWorker()]], ["b", [startWorker()]], ["c", [
-    startWorker(),
-    startWorker(),
-  ]]]);
+  const sets = new Map([["a", [startWorker()]], ["b", [startWorker()]]]);
   const workers = [...sets.values()].flat();
   const until: StorageSite["until"] = (what, holds) =>
-    within(6 * DEADLINE_MS, what, holds).catch(async (cause) => {
+    within(DEADLINE_MS, what, holds).catch(async (cause) => {
       const waits = (await listResources(state, ControllerWait)).filter(({ spec }) =>
         spec.state !== "declined"
       );

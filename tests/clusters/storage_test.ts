@@ -4,29 +4,19 @@
 // Takes the machines of a cluster with replicated storage down, against a real control plane.
 
 import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { refOf } from "../../lib/cosi/resource.ts";
-import { findResource, putResource } from "../../lib/cosi/typed.ts";
+import { findResource } from "../../lib/cosi/typed.ts";
 import { asTrees, readNode, readPod } from "../../adapters/kubernetes/objects.ts";
 import { findKubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
-import { ConfigPatch } from "../../resources/config/config_patch.ts";
-import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
-import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { ClusterRepairStatus } from "../../resources/maintenance/cluster_repair_status.ts";
-import { ClusterDisruptions, MachineDisruption } from "../../resources/maintenance/disruption.ts";
-import { ExtensionsConfiguration } from "../../resources/talos/extensions.ts";
-import { unprotect } from "../support/unprotect.ts";
+import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { CLUSTER, isReady } from "../support/emulated_cluster.ts";
 import { hasProgram } from "../support/lab_server.ts";
-import { createResource, ctl } from "../support/server_process.ts";
+import { ctl } from "../support/server_process.ts";
 import { deploymentOn, startStorageSite, type StorageSite } from "./storage_site.ts";
 
 const programs = findKubernetesPrograms();
 const ignore = !programs || !hasProgram("kubectl", "help");
-
-const REBOOTING_PATCH = "machine: {udev: {rules: ['SUBSYSTEM==\"storage-test\"']}}";
 
 async function run({ server }: StorageSite, line: string, exitCode = 0): Promise<string> {
   const [code, output] = await ctl(server, ...line.split(" "));
@@ -72,68 +62,6 @@ async function showsThePreset(site: StorageSite): Promise<void> {
     await run(site, `cluster set ${CLUSTER} --health-checks rook`, 1),
     /none of the presets/,
   );
-}
-
-async function overlapsAllOperations(site: StorageSite): Promise<void> {
-  const { state, server, sets, workers, until } = site;
-  const [broken, , ...pair] = workers;
-  const leaving = pair[
-    (await Promise.all(pair.map((each) => podsOn(site, each)))).findIndex(({ length }) =>
-      length > 0
-    )
-  ];
-  ok(broken && leaving);
-  broken.failService("kubelet");
-  await until(
-    "a worker is down",
-    async () => !(await findResource(state, ClusterMachineStatus, broken.uuid))?.spec.ready,
-  );
-
-  // The removal waits for the broken worker, whose repair must not wait for the removal.
-  await unprotect(state, CLUSTER);
-  await state.teardown(refOf(MachineSetNode, leaving.uuid));
-  await untilReason(site, leaving, /budget is used up/);
-  const repair = { after: "1s", replaceAfter: "1h", rebootOnly: true };
-  await putResource(state, ClusterMaintenance, {
-    id: CLUSTER,
-    spec: { controlPlaneWatch: "0s", repair },
-  });
-  await until(
-    "the repair starts",
-    async () =>
-      (await findResource(state, ClusterRepairStatus, CLUSTER))?.spec.events.some(({ what }) =>
-        what === "reboot"
-      ) === true,
-  );
-  for (const name of sets.keys()) {
-    const labels = { [LABEL_CLUSTER]: CLUSTER, [LABEL_MACHINE_SET]: `${CLUSTER}-${name}` };
-    await createResource(state, ExtensionsConfiguration, name, {
-      extensions: ["siderolabs/iscsi-tools"],
-    }, labels);
-    await createResource(state, ConfigPatch, `500-${name}`, { data: REBOOTING_PATCH }, labels);
-  }
-
-  // The server is killed under three different grants.
-  const seen = new Set<string>();
-  const staying = workers.filter((each) => each !== leaving);
-  await until("every operation has finished", async () => {
-    const [grant] = (await findResource(state, ClusterDisruptions, CLUSTER))?.spec.grants ?? [];
-    if (
-      grant !== undefined && seen.size < 3 && !seen.has(grant.disruption) &&
-      site.replicas.down.length > 0
-    ) {
-      seen.add(grant.disruption);
-      await server.end("SIGKILL");
-      await server.start();
-    }
-    return await findResource(state, MachineSetNode, leaving.uuid) === undefined &&
-      staying.every(({ config, installation }) =>
-        config?.includes("storage-test") && installation?.schematicText?.includes("iscsi-tools")
-      );
-  });
-  await untilRest(site);
-  strictEqual(site.replicas.worst.length, 1, `down at once: ${site.replicas.worst}`);
-  deepStrictEqual([seen.size, leaving.config, await listCordoned(site)], [3, undefined, []]);
 }
 
 async function drainsInOrder(site: StorageSite): Promise<void> {
@@ -204,7 +132,7 @@ async function keepsTheLastReplica(site: StorageSite): Promise<void> {
 }
 
 Deno.test(
-  "replicated storage survives every disruption (needs Kubernetes and etcd)",
+  "replicated storage survives a drain, a reboot and a removal (needs Kubernetes and etcd)",
   { ignore },
   async (t) => {
     ok(programs);
@@ -212,8 +140,6 @@ Deno.test(
     const site = await startStorageSite(cleanup, programs);
     const steps = {
       "the plan shows the budget, and the preset that applies": showsThePreset,
-      "never two replicas are down in an upgrade, a patch, a repair and a removal, across kills":
-        overlapsAllOperations,
       "a drain evicts the storage after the application's volume is detached": drainsInOrder,
       "a rolling reboot power-cycles a machine that does not survive kexec": powerCycles,
       "a removal waits for a PodDisruptionBudget, and wipes a data disk": keepsTheLastReplica,

@@ -89,6 +89,24 @@ async function taintWorker(site: Site): Promise<void> {
   deepEqual([nodeOf(site)?.metadata.labels, nodeOf(site)?.metadata.taints], [{}, []]);
 }
 
+/** The drained worker uses up the disruption budget, so the control plane's reboot waits. */
+async function taintWhileWaiting(site: Site): Promise<void> {
+  const run = async (line: string): Promise<void> => {
+    const { code, out, errors } = await site.ctl(line);
+    equal(code, 0, out + errors);
+  };
+  const isTainted = () =>
+    clusterOf(site).nodes.list().some(({ metadata }) =>
+      metadata.taints.some(({ key }) => key === "batuta.altlinux.org/awaiting-drain")
+    );
+  await run(`machine drain ${site.worker.uuid} --yes`);
+  await run(`cluster reboot ${CLUSTER} --set control-planes --yes --no-wait`);
+  await site.until("a taint", isTainted);
+  await run(`rollout undo ${CLUSTER}/reboot --yes --no-wait`);
+  await site.until("no taint", () => !isTainted());
+  await run(`machine uncordon ${site.worker.uuid}`);
+}
+
 async function refuseForAll(site: Site): Promise<void> {
   const patches = {
     HostnameNotUnique: RENAME,
@@ -158,6 +176,7 @@ Deno.test("the server completes the changes that Talos leaves unfinished", async
     spec: { controlPlaneWatch: "0s" },
   });
   const steps = {
+    "a Node has a taint while its drain is due": taintWhileWaiting,
     "the server sets a role and a taint after a drain, and removes them": taintWorker,
     "one host name for all machines, and a foreign subnet, are refused": refuseForAll,
     "a CA rotation restarts the system pods, and names the others": rotateCa,

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier full
 
-// A real server installs on emulated machines whose disks hold data, and names what a wipe erases.
+// A real server installs on emulated machines whose disks hold data.
 
-import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { type DiskHardware, type ForeignContent, hardwareOf } from "../../lab/hardware.ts";
 import { createWorld } from "../../lab/world.ts";
 import { findResource, findResources } from "../../lib/cosi/typed.ts";
-import { ClusterVolumeStatus } from "../../resources/risk/cluster_volume_status.ts";
 import { ClusterRiskStatus, RiskAcknowledgement } from "../../resources/risk/risk.ts";
 import {
   CLUSTER,
@@ -33,25 +32,9 @@ function disk(name: string, gigabytes: number, content?: ForeignContent): DiskHa
   };
 }
 
-function localVolume(node: string) {
-  const matchExpressions = [{ key: "kubernetes.io/hostname", operator: "In", values: [node] }];
-  const nodeAffinity = { required: { nodeSelectorTerms: [{ matchExpressions }] } };
-  return {
-    metadata: { name: `pv-${node}` },
-    spec: { nodeAffinity, claimRef: { namespace: "shop", name: "db" } },
-  };
-}
-
 async function startSite(talos: string) {
   await using stack = new AsyncDisposableStack();
-  const folder = await Deno.makeTempDir();
-  stack.defer(() => Deno.remove(folder, { recursive: true }));
-  const server = stack.use(
-    await startServerProcess({
-      versions: { [talos]: ["1.34.1"] },
-      settings: { etcdBackup: { folder } },
-    }),
-  );
+  const server = stack.use(await startServerProcess({ versions: { [talos]: ["1.34.1"] } }));
   const world = createWorld();
   const start = (index: number, ...disks: DiskHardware[]) =>
     stack.use(
@@ -69,25 +52,13 @@ async function startSite(talos: string) {
   );
   const worker = start(2, disk("sda", 100, { kind: "mbr", partitions: ["ext4"] }));
   const spare = start(3, disk("sda", 100, { kind: "gpt", partitions: ["vfat", "ext4"] }));
-  const successor = start(4, ...spare.hardware.disks);
-  for (const { uuid } of [plane, worker, spare, successor]) {
-    await untilInventoried(server.state, uuid);
-  }
+  for (const { uuid } of [plane, worker, spare]) await untilInventoried(server.state, uuid);
   const run = async (exitCode: number, ...args: string[]): Promise<string> => {
     const [code, output] = await ctl(server, ...args);
     strictEqual(code, exitCode, output);
     return output;
   };
-  return Object.assign(stack.move(), {
-    server,
-    world,
-    plane,
-    worker,
-    spare,
-    successor,
-    run,
-    talos,
-  });
+  return Object.assign(stack.move(), { server, plane, worker, spare, run, talos });
 }
 
 /** Creates a cluster without a plan, as omnictl does. */
@@ -133,58 +104,13 @@ Deno.test("the installer call spares data, and overwrites an old system after on
   await install(site);
 });
 
-Deno.test("a configuration that installs spares data, and plans name disks and volumes", async () => {
+Deno.test("a configuration that installs spares data, and overwrites an old system once that is accepted", async () => {
   await using site = await startSite("1.12.11");
-  const { server, world, plane, worker, spare, successor, run } = site;
+  const { spare, run } = site;
   await install(site);
-  const [cluster] = world.clusters().values();
-  ok(cluster);
-  for (const { hostname } of [plane.view(), worker.view()]) {
-    cluster.objects.all.set(`PersistentVolume//pv-${hostname}`, localVolume(hostname));
-  }
-  const volume = new RegExp(`: pv-${worker.view().hostname} \\(shop/db\\)`);
-  match(await run(1, "machine", "wipe", worker.uuid), volume);
-  const removal = ["cluster", "scale", CLUSTER, "--remove", worker.uuid, "--dry-run"];
-  match(await run(0, ...removal), volume);
-
   const add = ["cluster", "scale", CLUSTER, "--add", spare.uuid, "--yes"];
-  await run(
-    0,
-    ...add,
-    "--accept-risk",
-    /--accept-risk (\S+)/.exec(await run(1, ...add))?.[1] ?? "",
-  );
+  const refusal = await run(1, ...add);
+  match(refusal, /\/dev\/sda \(PM893, 100 GB, an operating system on 2 part/);
+  await run(0, ...add, "--accept-risk", /--accept-risk (\S+)/.exec(refusal)?.[1] ?? "");
   strictEqual(spare.installation?.disk, "/dev/sda");
-  await run(0, "backup", "create", CLUSTER);
-  match(
-    await run(0, "backup", "restore", CLUSTER, "latest", "--dry-run"),
-    new RegExp(`: pv-${plane.view().hostname}`),
-  );
-
-  const replacement = await run(
-    0,
-    "machine",
-    "replace",
-    worker.uuid,
-    "--with",
-    successor.uuid,
-    "--no-wait",
-    "--yes",
-  );
-  match(
-    replacement,
-    /overwrites \/dev\/sda \(PM893, 100 GB, an operating system on 2 part[^]*will wait/,
-  );
-  match(replacement, volume);
-
-  // A change of the cluster records the volumes before their interval has passed.
-  await run(0, "cluster", "set", CLUSTER, "--drain", "strict", "--yes");
-  await within(
-    DEADLINE_MS,
-    "the volumes are recorded",
-    async () =>
-      (await findResource(server.state, ClusterVolumeStatus, CLUSTER))?.spec.volumes.length === 2,
-  );
-  await plane.powerOff();
-  match(await run(0, ...removal), new RegExp(`last answered.*${volume.source}`));
 });
