@@ -2,15 +2,19 @@
 
 // The credentials of git sources and notification targets, when their resources are edited.
 
-import { deepEqual, equal, rejects } from "node:assert/strict";
+import { deepEqual, doesNotMatch, equal, match, rejects } from "node:assert/strict";
 import { refOf } from "../../lib/cosi/resource.ts";
-import { putResource } from "../../lib/cosi/typed.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { createRepository, GIT_PASSWORD, serveHttps } from "../../adapters/git/testing.ts";
 import { NotificationService } from "../../proto/gen/batuta/notification_pb.ts";
 import { SecretService } from "../../proto/gen/batuta/secret_pb.ts";
 import { ConfigSecret, secretNameOf } from "../../resources/config/config_secret.ts";
 import { GitSource } from "../../resources/git_sources/git_source.ts";
-import { NotificationTarget } from "../../resources/notifications/notifications.ts";
+import {
+  NotificationSilence,
+  NotificationTarget,
+} from "../../resources/notifications/notifications.ts";
+import { StagedUpgradeConfig } from "../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { createClient } from "../../lib/rpc/client.ts";
 import { startSourceSite } from "./git_source_site.ts";
 
@@ -38,6 +42,13 @@ Deno.test("credentials", async (test) => {
     equal((await site.sync()).code, "");
   });
 
+  await test.step("of a source's account run the staged upgrades that it applies", async () => {
+    const metadata = { type: StagedUpgradeConfig.type, id: "git" };
+    const spec = { clusters: ["later"], talosVersion: "1.12.9" };
+    equal((await site.push({ "fleet/upgrade.yaml": JSON.stringify({ metadata, spec }) })).code, "");
+    equal(peekResource(site.server.state, StagedUpgradeConfig, "git")?.spec.runAs?.name, "gitops");
+  });
+
   await test.step("that add has stored are deleted with their resource, and no others", async () => {
     const names = () =>
       site.server.state.snapshot(ConfigSecret).map(({ metadata }) => secretNameOf(metadata)).sort();
@@ -49,5 +60,20 @@ Deno.test("credentials", async (test) => {
     await state.teardownAndDestroy(refOf(GitSource, "fleet"));
     await state.teardownAndDestroy(refOf(NotificationTarget, "ops"));
     deepEqual(names(), ["by-hand"]);
+  });
+
+  await test.step("are not in the audit log, which has the settings and a target's origin", async () => {
+    const spec = { type: "webhook", url: "http://127.0.0.1:1/hook", tokenSecret: "key" };
+    await putResource(state, NotificationTarget, { id: "hook", spec });
+    await putResource(state, NotificationSilence, {
+      id: "a",
+      spec: { target: "hook", duration: "1h" },
+    });
+    const chunks = await Array.fromAsync(site.admin.management.readAuditLog({}));
+    const audit = chunks.map(({ auditLog }) => new TextDecoder().decode(auditLog)).join("");
+    match(audit, /"git_source":\{"url":"https:[^}]*"account":"gitops","allow_destructive":false/);
+    match(audit, /"notification":\{"type":"webhook","destination":"http:[^}]*"severity":"info"/);
+    match(audit, /"notification":\{"target":"hook"[^}]*"seconds":3600/);
+    doesNotMatch(audit, new RegExp(`/hook|${GIT_PASSWORD}`));
   });
 });
