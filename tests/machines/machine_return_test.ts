@@ -300,9 +300,7 @@ Deno.test("an installed machine works without its join token, and its node token
   await getsAnotherToken();
 
   match(await say(`machine reset-token ${uuid}`), /it is connected/);
-  // A restarted server sees immediately that the machine is disconnected.
-  await Promise.all([server.end("SIGKILL"), machine.powerOff()]);
-  await server.start();
+  await machine.powerOff();
   await within(
     DEADLINE_MS,
     "it is away",

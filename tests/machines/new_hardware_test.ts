@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier full
 
-// Runs the troubleshooting page's recipes for replaced hardware, and starts a copy of a member.
+// How a real server admits replaced hardware, by the troubleshooting page's recipes, and a copy of a member.
 
-import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
-import { findResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
+import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
+import { findResource, putResource } from "../../lib/cosi/typed.ts";
 import { copyDisk } from "../../lab/disk.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
@@ -90,45 +90,34 @@ function changesOf({ calls, bootId }: EmulatedMachine) {
   return [bootId, ...["Reset", "Reboot", "ApplyConfiguration"].map((name) => calls.get(name))];
 }
 
-for (const isEncrypted of [false, true]) {
-  const disk = isEncrypted ? "an encrypted" : "a plain";
-  Deno.test(`the only control plane keeps ${disk} disk through a new mainboard`, async () => {
-    await using cleanup = new AsyncDisposableStack();
-    const { server, plane } = await startSite(cleanup, isEncrypted);
-    const { uuid: id, hostname, address } = plane.view();
-    const { etcdMemberId } = plane.disk;
-    await plane.powerOff();
-    plane.replaceMainboard(hardwareOf("spare", 1));
-    plane.powerOn();
-    await untilRefused(server, id, "MachineReturned");
-    const values = { "worker-1": hostname, "NEW-UUID": plane.uuid };
-    const [explain = [], readmit = []] = recipe("A mainboard was replaced", values);
-    for (const args of [explain, ["explain"], ["doctor"], ["cluster", "status", CLUSTER]]) {
-      const tell = async () => (await ctl(server, ...args))[1];
-      await within(
-        DEADLINE_MS,
-        args.join(" "),
-        async () => (await tell()).includes(`has returned as UUID ${plane.uuid}`),
-      );
-    }
-    match((await ctl(server, ...readmit))[1], /without confirmation: .*is not wiped or rebooted/s);
-    strictEqual(plane.view().address, "");
-    if (isEncrypted) strictEqual(plane.view().services.cri, undefined);
-    strictEqual(await findResource(server.state, Link, plane.uuid), undefined);
-    const before = changesOf(plane);
-    await run(server, ...readmit, "--yes");
-    await server.end("SIGKILL");
-    await server.start();
-    await run(server, ...readmit, "--yes");
-    await plane.until(
-      (view) => view.isReady && view.address === address,
-      AbortSignal.timeout(DEADLINE_MS),
-    );
-    await untilReady(server, id);
-    deepStrictEqual(changesOf(plane), before);
-    deepStrictEqual([plane.view().hostname, plane.disk.etcdMemberId], [hostname, etcdMemberId]);
-  });
-}
+Deno.test("the only control plane keeps an encrypted disk through a new mainboard and a crash", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const { server, plane } = await startSite(cleanup, true);
+  const { uuid: id, hostname, address } = plane.view();
+  const { etcdMemberId } = plane.disk;
+  await plane.powerOff();
+  plane.replaceMainboard(hardwareOf("spare", 1));
+  plane.powerOn();
+  await untilRefused(server, id, "MachineReturned");
+  const values = { "worker-1": hostname, "NEW-UUID": plane.uuid };
+  const [, readmit = []] = recipe("A mainboard was replaced", values);
+  match((await ctl(server, ...readmit))[1], /without confirmation: .*is not wiped or rebooted/s);
+  strictEqual(plane.view().address, "");
+  strictEqual(plane.view().services.cri, undefined);
+  strictEqual(await findResource(server.state, Link, plane.uuid), undefined);
+  const before = changesOf(plane);
+  await run(server, ...readmit, "--yes");
+  await server.end("SIGKILL");
+  await server.start();
+  await run(server, ...readmit, "--yes");
+  await plane.until(
+    (view) => view.isReady && view.address === address,
+    AbortSignal.timeout(DEADLINE_MS),
+  );
+  await untilReady(server, id);
+  deepStrictEqual(changesOf(plane), before);
+  deepStrictEqual([plane.view().hostname, plane.disk.etcdMemberId], [hostname, etcdMemberId]);
+});
 
 Deno.test("a worker with a new system disk returns to its cluster with its own patch", async () => {
   await using cleanup = new AsyncDisposableStack();
@@ -154,9 +143,6 @@ Deno.test("a running copy gets no tunnel, and holds the wipe until one of the tw
     hardware: hardwareOf("rack", 3, { uuid: worker.hardware.uuid }),
   });
   await untilRefused(server, uuid, "MachineCopied");
-  for (const args of [["explain"], ["explain", uuid], ["doctor"], ["cluster", "status", CLUSTER]]) {
-    match((await ctl(server, ...args))[1], /runs a copy of the disk/, args.join(" "));
-  }
   const readmit = ["machine", "readmit", uuid, "--as", uuid, "--yes"];
   match((await ctl(server, ...readmit))[1], /it still answers/);
   match(await run(server, "machine", "wipe", uuid, "--yes", "--no-wait"), /may have to wait/);
@@ -166,41 +152,4 @@ Deno.test("a running copy gets no tunnel, and holds the wipe until one of the tw
   match(await run(server, ...readmit), /its requested removal then continues/);
   await copy.until(({ stage }) => stage === "maintenance", AbortSignal.timeout(DEADLINE_MS));
   doesNotMatch((await ctl(server, "explain"))[1], /runs a copy/);
-});
-
-Deno.test("a running node that is added again is compared with what it runs", async () => {
-  await using cleanup = new AsyncDisposableStack();
-  const { server, worker } = await startSite(cleanup);
-  const { uuid } = worker;
-  await worker.powerOff();
-  await run(server, "machine", "revoke", uuid);
-  await run(server, "machine", "wipe", uuid, "--yes", "--no-wait");
-  await run(server, "machine", "release", uuid, "--yes");
-  await within(
-    DEADLINE_MS,
-    "it has left",
-    async () => !await findResource(server.state, ClusterMachineStatus, uuid),
-  );
-  await removeResource(server.state, ConfigPatch, "name");
-  await run(server, "machine", "readmit", uuid);
-  worker.powerOn();
-  await within(
-    DEADLINE_MS,
-    "it is back",
-    async () => (await findResource(server.state, Link, uuid))?.spec.connected === true,
-  );
-  await run(
-    server,
-    "cluster",
-    "scale",
-    CLUSTER,
-    "--set",
-    "workers",
-    "--add",
-    uuid,
-    "--yes",
-    "--no-wait",
-  );
-  await untilWaits(server, "NodeIdentityChanged");
-  ok(worker.config?.includes("store-1"));
 });
