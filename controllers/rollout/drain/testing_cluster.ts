@@ -4,7 +4,7 @@
 
 import type { Tree } from "../../../adapters/kubernetes/objects.ts";
 import { ROLLOUT_TAINT } from "../../../adapters/kubernetes/placement_objects.ts";
-import { listBestNodes } from "../../../adapters/kubernetes/testing_scheduler.ts";
+import { listBestNodes } from "./testing_scheduler.ts";
 
 /** A workload in the namespace `shop`. Each pod requests one CPU. */
 export interface App {

@@ -8,7 +8,7 @@ import {
   admits,
   type Candidate,
   listBestNodes,
-} from "../../../adapters/kubernetes/testing_scheduler.ts";
+} from "../../../controllers/rollout/drain/testing_scheduler.ts";
 import type { Node } from "../world/nodes.ts";
 import type { Machine } from "../world/machine.ts";
 import type { World } from "../world/world.ts";

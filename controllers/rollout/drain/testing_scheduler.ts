@@ -2,7 +2,7 @@
 
 /** The parts of kube-scheduler that simulated clusters use. It shares no code with the server. @module */
 
-import { asTree, type Tree, valueAt } from "./objects.ts";
+import { asTree, type Tree, valueAt } from "../../../adapters/kubernetes/objects.ts";
 
 /** The default weights of the score plugins. */
 const WEIGHTS = { softTaint: 3, antiAffinity: 2 };
