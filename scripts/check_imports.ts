@@ -23,6 +23,7 @@ import {
   reportFindings,
   ROOT,
 } from "./tree.ts";
+import { findPreactLeaks } from "./check_preact.ts";
 import { findReasonTests } from "./check_reasons.ts";
 import { findHoldEvaluations } from "./check_holds.ts";
 import { findRolloutBypasses } from "./check_rollout.ts";
@@ -369,6 +370,7 @@ export async function checkImports(root: string): Promise<Finding[]> {
     ...findForbiddenEdges(edges),
     ...findLayerViolations(edges),
     ...findCycles(edges),
+    ...findPreactLeaks(edges),
     ...findDeepFolders(files),
     ...findBarrels(sources),
     ...findHoldEvaluations(sources),

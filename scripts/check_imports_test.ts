@@ -3,6 +3,7 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { checkImports, findBarrels, findDeepFolders, findForbiddenEdges } from "./check_imports.ts";
 import { findCycles, findLayerViolations } from "./check_layers.ts";
+import { findPreactLeaks } from "./check_preact.ts";
 import type { Edge, EdgeKind } from "./module_graph.ts";
 
 function edge(from: string, to: string, kind: EdgeKind = "value"): Edge {
@@ -168,4 +169,16 @@ Deno.test("checkImports() finds violations seeded in a real tree", async () => {
   } finally {
     await Deno.remove(root, { recursive: true });
   }
+});
+
+Deno.test("a test outside ui/ may import only the modules that need no Preact", () => {
+  const findings = findPreactLeaks([
+    edge("tests/a_test.ts", "ui/plan.ts"),
+    edge("tests/a_test.ts", "ui/text.ts"),
+    edge("ui/plan.ts", "ui/steps.ts"),
+    edge("ui/steps.ts", "npm:preact@11.3.0/compat", "type"),
+    edge("ui/view.tsx", "ui/steps.ts"),
+    edge("ui/view.tsx", "ui/text.ts"),
+  ]);
+  deepStrictEqual(findings.map(({ message }) => message), ['"ui/plan.ts" needs Preact']);
 });

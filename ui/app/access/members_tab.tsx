@@ -24,7 +24,7 @@ import { Load } from "../../core/parts/load.tsx";
 import { Section } from "../../core/parts/page.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
 import { Text } from "../../core/parts/text.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { matching } from "../../core/text/matching.ts";
 import { planMember, ROLE_HINTS } from "./role_plans.ts";
 

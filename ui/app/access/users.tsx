@@ -18,7 +18,8 @@ import { Checkbox, FilterField, Form, TextField } from "../../core/parts/form.ts
 import { Empty, Load } from "../../core/parts/load.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
 import { Code, Text, Time } from "../../core/parts/text.tsx";
-import { type Plan, usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
+import type { Plan } from "../../core/preview/proposal.ts";
 import { call, removal } from "../../core/preview/steps.ts";
 import { matching } from "../../core/text/matching.ts";
 import { ctl } from "../../core/text/safe.ts";

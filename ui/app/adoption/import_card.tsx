@@ -20,11 +20,12 @@ import { Diff } from "../../core/parts/diff.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Link, Text } from "../../core/parts/text.tsx";
 import { MessageList } from "../../core/preview/preview_view.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { capitalize } from "../../core/text/format.ts";
 import { clusterOperatorRole, useClusterView, useMembers } from "../cluster/cluster_view.ts";
 import { resourceReader } from "../templates/resource_reader.ts";
-import { importAbort, importUnlock } from "./import_proposals.tsx";
+import { importAbort } from "./import_abort.tsx";
+import { importUnlock } from "./import_unlock.ts";
 
 const TYPES = { named: [ClusterImportStatus], labelled: [MachineSetNode] };
 

@@ -15,7 +15,7 @@ import { Diff } from "../../core/parts/diff.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Facts, Panel } from "../../core/parts/page.tsx";
 import { Link } from "../../core/parts/text.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { revertPlan } from "../../core/preview/operation.ts";
 import { findType, needToWrite } from "../resources/known_types.ts";
 

@@ -13,7 +13,7 @@ import { Button } from "../../core/parts/button.tsx";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form, Select, TextArea, TextField } from "../../core/parts/form.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { creation, update } from "../../core/preview/steps.ts";
 import { count, formatNumber } from "../../core/text/format.ts";
 import { spaced } from "../cluster/set_fields.tsx";

@@ -16,7 +16,7 @@ import { Card, Grid } from "../../core/parts/card.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
 import { Facts, Page } from "../../core/parts/page.tsx";
 import { Link, Text } from "../../core/parts/text.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { removal } from "../../core/preview/steps.ts";
 import { count, formatList, formatNumber } from "../../core/text/format.ts";
 import { ManagerNotice } from "../git_sources/manager_notice.tsx";

@@ -165,7 +165,7 @@ export function clusterLock(id: string, isLocked: boolean, identity = "anonymous
     plan: async (api) => {
       const stored = await getCluster(api, id);
       if (!isLocked && isImporting(stored.metadata)) {
-        return await (await import("../adoption/import_proposals.tsx")).importUnlock(id).plan(api);
+        return await (await import("../adoption/import_unlock.ts")).importUnlock(id).plan(api);
       }
       const { [ANNOTATION_CLUSTER_LOCKED]: _, ...others } = stored.metadata.annotations;
       const annotations = isLocked

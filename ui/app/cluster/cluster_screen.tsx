@@ -20,7 +20,7 @@ import { Load, onDemand } from "../../core/parts/load.tsx";
 import { Page } from "../../core/parts/page.tsx";
 import { Tabs } from "../../core/parts/tabs.tsx";
 import { Link } from "../../core/parts/text.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { ClusterProgress } from "../progress/cluster_progress.tsx";
 import { useTemplateExport } from "../templates/export_action.tsx";
 import { ClusterTimeline } from "../events/cluster_timeline.tsx";

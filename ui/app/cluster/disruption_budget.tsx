@@ -14,7 +14,7 @@ import { useNamesIn } from "../../core/hooks/host_names.ts";
 import { Card } from "../../core/parts/card.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Facts } from "../../core/parts/page.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { count, formatList } from "../../core/text/format.ts";
 import { clusterOperatorRole, useClusterView, useMembers } from "./cluster_view.ts";
 import { rebootCancellation, useRollingReboot } from "./rolling_reboot.tsx";

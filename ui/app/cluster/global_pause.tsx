@@ -8,7 +8,7 @@ import { useNow } from "../../core/hooks/now.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { Button } from "../../core/parts/button.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { capitalize } from "../../core/text/format.ts";
 import { Text } from "../../core/parts/text.tsx";
 

@@ -17,7 +17,7 @@ import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form, TextField } from "../../core/parts/form.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Text } from "../../core/parts/text.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { useDisruptionBlock } from "./cluster_parts.tsx";
 import { caRotation } from "./cluster_proposals.ts";
 import { clusterOperatorRole } from "./cluster_view.ts";

@@ -6,7 +6,7 @@ import { useState } from "react";
 import { listedNames } from "../../../lib/base/words.ts";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form, TextField } from "../../core/parts/form.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { clusterOperatorRole } from "./cluster_view.ts";
 import { parseDurationField } from "./duration_field.ts";
 import { pauseProposal, type PauseScope } from "./verb_proposals.ts";

@@ -17,7 +17,7 @@ import { Load } from "../../core/parts/load.tsx";
 import { Facts } from "../../core/parts/page.tsx";
 import { Table } from "../../core/parts/table.tsx";
 import { Time } from "../../core/parts/text.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { capitalize } from "../../core/text/format.ts";
 import { clusterOperatorRole, useClusterView } from "./cluster_view.ts";
 import { parseDurationField } from "./duration_field.ts";

@@ -11,7 +11,8 @@ import { planCalls } from "../../core/operations/call_plan.ts";
 import type { Action } from "../../core/parts/button.tsx";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Checkbox, Form, Select } from "../../core/parts/form.tsx";
-import { type Proposal, usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
+import type { Proposal } from "../../core/preview/proposal.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { clusterOperatorRole, useMembers } from "./cluster_view.ts";
 

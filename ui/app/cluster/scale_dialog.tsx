@@ -11,7 +11,7 @@ import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form } from "../../core/parts/form.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { operationPlan } from "../../core/preview/operation.ts";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { clusterOperatorRole, useClusterView } from "./cluster_view.ts";
 import { draftOfSet, newSetDraft, scalingOf, type SetDraft } from "./set_draft.ts";

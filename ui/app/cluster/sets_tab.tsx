@@ -21,7 +21,7 @@ import { Section } from "../../core/parts/page.tsx";
 import { type Column, LongText, Table } from "../../core/parts/table.tsx";
 import { Text } from "../../core/parts/text.tsx";
 import { talosColumn } from "../../core/machines/talos_column.ts";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { removal } from "../../core/preview/steps.ts";
 import { count } from "../../core/text/format.ts";
 import { clusterOperatorRole, useClusterView, useMembers } from "./cluster_view.ts";

@@ -10,7 +10,7 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form, NumberField, Select } from "../../core/parts/form.tsx";
 import { HelpLink } from "../../core/parts/help_link.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { update } from "../../core/preview/steps.ts";
 import { clusterOperatorRole } from "./cluster_view.ts";
 

@@ -13,7 +13,7 @@ import { FilterField } from "../../core/parts/form.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
 import { Page } from "../../core/parts/page.tsx";
 import { Table } from "../../core/parts/table.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { count, formatNumber } from "../../core/text/format.ts";
 import { useLastBackups } from "../backup_store/last_backup.tsx";
 import { clusterDeletion } from "../cluster/cluster_proposals.ts";

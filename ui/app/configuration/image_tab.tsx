@@ -22,7 +22,7 @@ import { Form, Select, TextArea } from "../../core/parts/form.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Section } from "../../core/parts/page.tsx";
 import { Text } from "../../core/parts/text.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { creation, removal, type Step, update } from "../../core/preview/steps.ts";
 import { clusterOperatorRole } from "../cluster/cluster_view.ts";
 import { type ClusterOutline, scopeOf, scopesOf } from "./scopes.ts";

@@ -29,7 +29,7 @@ import { Checkbox, Form, Select, TextField } from "../../core/parts/form.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
 import { Text } from "../../core/parts/text.tsx";
 import { MessageList } from "../../core/preview/preview_view.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { creation, removal, update } from "../../core/preview/steps.ts";
 import { count } from "../../core/text/format.ts";
 import { visible } from "../../core/text/safe.ts";

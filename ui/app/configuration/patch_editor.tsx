@@ -22,7 +22,7 @@ import { Conflict } from "../../core/parts/diff.tsx";
 import { Form, Select, TextField } from "../../core/parts/form.tsx";
 import { Section } from "../../core/parts/page.tsx";
 import { Text, Time } from "../../core/parts/text.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { creation, update } from "../../core/preview/steps.ts";
 import { clusterOperatorRole } from "../cluster/cluster_view.ts";
 import { ManagerNotice } from "../git_sources/manager_notice.tsx";

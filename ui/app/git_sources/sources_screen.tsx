@@ -17,7 +17,7 @@ import { Empty } from "../../core/parts/load.tsx";
 import { Page } from "../../core/parts/page.tsx";
 import type { Column } from "../../core/parts/table.tsx";
 import { Text, Time } from "../../core/parts/text.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { NamedList } from "../parts/named_list.tsx";
 import { SourceDetails } from "./source_details.tsx";
 import { SourceDialog } from "./source_dialog.tsx";

@@ -18,7 +18,7 @@ import { Empty, Load, onDemand } from "../../core/parts/load.tsx";
 import { Page } from "../../core/parts/page.tsx";
 import { Text } from "../../core/parts/text.tsx";
 import { MessageList } from "../../core/preview/preview_view.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { count } from "../../core/text/format.ts";
 import { clusterOperatorRole } from "../cluster/cluster_view.ts";
 import { EvenQuorumNotice } from "../cluster/set_fields.tsx";

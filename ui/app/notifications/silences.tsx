@@ -21,7 +21,7 @@ import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form, Select, TextField } from "../../core/parts/form.tsx";
 import { Text, Time } from "../../core/parts/text.tsx";
 import { withOwners } from "../../core/preview/owners.ts";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { call } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
 

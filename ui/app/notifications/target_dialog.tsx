@@ -17,7 +17,8 @@ import { Checkbox, Form, Select, TextArea, TextField } from "../../core/parts/fo
 import { Code } from "../../core/parts/text.tsx";
 import { describeConflicts, mergeEdits } from "../../core/preview/merge.ts";
 import { withOwners } from "../../core/preview/owners.ts";
-import { type Plan, usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
+import type { Plan } from "../../core/preview/proposal.ts";
 import { call } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { delayOf } from "./target_card.tsx";

@@ -17,7 +17,7 @@ import { type Action, Button } from "../../core/parts/button.tsx";
 import { Card } from "../../core/parts/card.tsx";
 import type { IconName } from "../../core/parts/icon.tsx";
 import { Code, Link, Text, Time } from "../../core/parts/text.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { capitalize, count } from "../../core/text/format.ts";
 import { Fold, Problem } from "../../core/why/why.tsx";
 import { clusterOperatorRole, useMembers } from "../cluster/cluster_view.ts";

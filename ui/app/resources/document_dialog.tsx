@@ -16,7 +16,8 @@ import { problemsOf } from "../../core/editor/assistance.ts";
 import { Editor } from "../../core/editor/editor.tsx";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form } from "../../core/parts/form.tsx";
-import { type Plan, usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
+import type { Plan } from "../../core/preview/proposal.ts";
 import { creation, put, update } from "../../core/preview/steps.ts";
 import { findType } from "./known_types.ts";
 

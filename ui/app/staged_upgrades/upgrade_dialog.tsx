@@ -20,7 +20,7 @@ import {
   TextArea,
   TextField,
 } from "../../core/parts/form.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { parseDurationField } from "../cluster/duration_field.ts";
 import { type Bind, useFields } from "../parts/fields.ts";
 import { upgradeStart } from "./upgrade_proposals.tsx";

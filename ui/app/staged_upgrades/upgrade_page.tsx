@@ -18,7 +18,7 @@ import { Card, Columns } from "../../core/parts/card.tsx";
 import { HelpLink } from "../../core/parts/help_link.tsx";
 import { Facts, Page } from "../../core/parts/page.tsx";
 import { Text, Time } from "../../core/parts/text.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { capitalize, count } from "../../core/text/format.ts";
 import { formatDurationField } from "../cluster/duration_field.ts";
 import { clusterSkip, upgradeControl, upgradeRevert } from "./upgrade_proposals.tsx";

@@ -37,7 +37,7 @@ import { Load } from "../../core/parts/load.tsx";
 import { Page } from "../../core/parts/page.tsx";
 import { LongText, Table } from "../../core/parts/table.tsx";
 import { Code } from "../../core/parts/text.tsx";
-import { usePropose } from "../../core/preview/proposal.ts";
+import { usePropose } from "../../core/preview/propose.ts";
 import { capitalize } from "../../core/text/format.ts";
 import { BlockedNotices, HealthBadge, NoCluster } from "../cluster/cluster_parts.tsx";
 import {

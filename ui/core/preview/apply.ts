@@ -2,13 +2,12 @@
 
 /** Applies the steps of a previewed plan and records the outcome of each step. @module */
 
-import type { ReactNode } from "react";
 import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import { State } from "../../../proto/gen/cosi/resource_pb.ts";
 import type { Api } from "../connection/api.ts";
 import { contentOf, toWire } from "./documents.ts";
 import { changesOf, type PreviewResult, wipedBy } from "./preview_result.ts";
-import { isWrite, type Step, update, type Write } from "./steps.ts";
+import { isWrite, type Markup, type Step, update, type Write } from "./steps.ts";
 import { ChangeSetService } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { errorCodeOfStatus } from "../../../lib/rpc/grpc/status.ts";
@@ -21,7 +20,7 @@ export interface Outcome {
   readonly step: Step;
   readonly status: "made" | "refused" | "unknown" | "untried";
   readonly error?: unknown;
-  readonly result?: ReactNode;
+  readonly result?: Markup;
 }
 
 /** Without TLS, browsers allow six connections per server, and the update stream uses one. */

@@ -14,7 +14,7 @@ import type { Outcome } from "./apply.ts";
 import { masked } from "./documents.ts";
 import type { PreviewResult } from "./preview_result.ts";
 import { MessageList } from "./preview_view.tsx";
-import { ProgressContext } from "./proposal.ts";
+import { ProgressContext } from "./propose.ts";
 import { isWrite, titleOf } from "./steps.ts";
 
 const HEADINGS = [

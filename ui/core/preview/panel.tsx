@@ -23,7 +23,8 @@ import {
 } from "./preview_result.ts";
 import { PreviewView } from "./preview_view.tsx";
 import { OutcomeView } from "./outcome_view.tsx";
-import { type Proposal, ProposeContext, usePropose } from "./proposal.ts";
+import { ProposeContext, usePropose } from "./propose.ts";
+import type { Proposal } from "./proposal.ts";
 
 type Stage =
   | { name: "asking" }

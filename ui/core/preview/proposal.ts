@@ -7,12 +7,11 @@
  * @module
  */
 
-import { createContext, type ReactNode, useContext } from "react";
 import type { Ref } from "../../../lib/cosi/resource.ts";
 import type { PreviewReply } from "../../../proto/gen/batuta/preview_pb.ts";
 import type { Risk } from "../../../proto/gen/batuta/risk_pb.ts";
 import type { Api } from "../connection/api.ts";
-import type { Step } from "./steps.ts";
+import type { Markup, Step } from "./steps.ts";
 
 /** The steps of a change and their known effects. The server's preview adds further effects. */
 export interface Plan {
@@ -42,9 +41,9 @@ export interface Plan {
   /** Maps each secret to the text that is shown instead. */
   readonly secrets?: Readonly<Record<string, string>> | undefined;
   /** Shown beside the effects. */
-  readonly detail?: ReactNode;
+  readonly detail?: Markup;
   /** Shown after the change. */
-  readonly progress?: ReactNode;
+  readonly progress?: Markup;
 }
 
 /** A change that the user has requested. */
@@ -60,23 +59,4 @@ export interface Proposal {
   readonly onApplied?: (() => void) | undefined;
   /** Called when the dialog is closed after all steps were applied. */
   readonly onDone?: (() => void) | undefined;
-}
-
-/**
- * Shows the operations of a cluster, or `otherwise` while it has none. With `written`, the IDs of
- * the resources that a change has written, it leaves out the rollouts of other patches.
- */
-export type ProgressView = (
-  props: { id: string; otherwise: ReactNode; written?: readonly string[] | undefined },
-) => ReactNode;
-
-/** Provided by `Root`, if the host application has such a view. */
-export const ProgressContext = createContext<ProgressView | undefined>(undefined);
-
-/** Provided by `Root`. */
-export const ProposeContext = createContext<(proposal: Proposal) => void>(() => {});
-
-/** Returns a function that opens the preview dialog on top of any open dialog. */
-export function usePropose(): (proposal: Proposal) => void {
-  return useContext(ProposeContext);
 }

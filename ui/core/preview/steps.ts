@@ -3,11 +3,13 @@
 /** Builds the steps of a change: resource writes (create, update, delete) and API calls. @module */
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import type { ReactNode } from "react";
 import type { Lookup } from "../../../lib/cosi/lookup.ts";
 import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
 import { tombstoneMetadata } from "../../../lib/cosi/state/tombstone.ts";
 import type { Api } from "../connection/api.ts";
+
+/** What a page can render. Preact's own type would bring the DOM's globals to every importer. */
+export type Markup = object | string | number | bigint | boolean | null | undefined;
 
 /** A resource write. A creation has no `before`, and a deletion has no `after`. */
 export interface Write {
@@ -24,7 +26,7 @@ interface Call {
   readonly text: string;
   /** The writes that the server makes for it, each with a unified diff. */
   readonly parts?: readonly { readonly text: string; readonly diff: string }[];
-  run(api: Api): Promise<ReactNode | void>;
+  run(api: Api): Promise<Markup | void>;
 }
 
 /** One part of a change. */

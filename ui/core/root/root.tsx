@@ -17,12 +17,8 @@ import { PermissionsContext, UNKNOWN_PERMISSIONS } from "../hooks/permissions.ts
 import { Button } from "../parts/button.tsx";
 import { onDemand } from "../parts/load.tsx";
 import { Text } from "../parts/text.tsx";
-import {
-  ProgressContext,
-  type ProgressView,
-  type Proposal,
-  ProposeContext,
-} from "../preview/proposal.ts";
+import { ProgressContext, type ProgressView, ProposeContext } from "../preview/propose.ts";
+import type { Proposal } from "../preview/proposal.ts";
 import { attachToDocument } from "./document_events.ts";
 import { readPermissions } from "./read_permissions.ts";
 

@@ -6,7 +6,7 @@ import type { Incident, Incident_Patch as Patch } from "../../../proto/gen/batut
 import { path } from "../hooks/host.ts";
 import { Button } from "../parts/button.tsx";
 import { Code, Link, Text } from "../parts/text.tsx";
-import { usePropose } from "../preview/proposal.ts";
+import { usePropose } from "../preview/propose.ts";
 
 /** Shows the problem's whole `reason` if the server has found no error line. */
 export function IncidentCause(

@@ -1,25 +1,21 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Actions that end the import of a running cluster: unlock and abort. @module */
+/** Finishes the import of a running cluster. @module */
 
-import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
-import { State } from "../../../proto/gen/cosi/resource_pb.ts";
 import { isImporting, REMOVED_BY_UNLOCK } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterImportStatus } from "../../../resources/cluster/handover.ts";
 import { ANNOTATION_ACCEPT_IMPORT_CHANGES as ACCEPT } from "../../../resources/labels.ts";
 import type { Api } from "../../core/connection/api.ts";
-import { Code } from "../../core/parts/text.tsx";
 import { write } from "../../core/preview/apply.ts";
-import { toWire } from "../../core/preview/documents.ts";
 import type { Proposal } from "../../core/preview/proposal.ts";
 import { call, update } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
 
-const ATTEMPTS = 5;
-
-async function getImporting(api: Api, id: string): Promise<Resource<typeof Cluster>> {
+/** Throws if the import has ended. */
+export async function getImporting(api: Api, id: string): Promise<Resource<typeof Cluster>> {
   const stored = await api.find(Cluster, id);
   if (stored?.metadata.phase === "running" && isImporting(stored.metadata)) return stored;
   throw new CodedError(
@@ -73,50 +69,6 @@ export function importUnlock(id: string): Proposal {
         ],
         command: ctl("cluster", "unlock", id, ...accepts ? ["--accept-changes"] : []),
         follow: [refOf(Cluster, id)],
-      };
-    },
-  };
-}
-
-/** Updates the phase, because a teardown has no version check: after an unlock, it resets machines. */
-async function tearDownWithoutReset(api: Api, id: string, attempt = 1): Promise<void> {
-  const { metadata, spec } = await getImporting(api, id);
-  const newResource = toWire(Cluster, { metadata: { ...metadata, phase: "tearingDown" }, spec });
-  try {
-    await api.client(State).update({ newResource, options: { expectedPhase: "running" } });
-  } catch (error) {
-    if (codeOf(error) !== "failedPrecondition" || attempt === ATTEMPTS) throw error;
-    await tearDownWithoutReset(api, id, attempt + 1);
-  }
-}
-
-/** Removes an imported cluster from the server. Only the CLI can restore the nodes' configuration. */
-export function importAbort(id: string): Proposal {
-  const command = ctl("cluster", "adopt", "--talosconfig", "talosconfig", "--name", id, "--abort");
-  const abort = async (api: Api) => {
-    await tearDownWithoutReset(api, id);
-    return (
-      <div className="stack tight">
-        <p>
-          The nodes still connect to this server. To restore their configuration, run this on your
-          computer. After omnictl cluster import, apply the files of its ZIP archive instead.
-        </p>
-        <Code label="Command that restores the nodes" text={command} />
-      </div>
-    );
-  };
-  return {
-    title: `Abort the import of ${id}`,
-    verb: "Abort import",
-    plan: async (api) => {
-      await getImporting(api, id);
-      return {
-        steps: [call(`Remove cluster ${id} from the server`, abort)],
-        notes: [
-          "The cluster keeps running. No machine is drained or reset, and etcd is not changed.",
-          "The nodes keep connecting to this server until you run the command below.",
-        ],
-        command,
       };
     },
   };
