@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/operations.proto.
  */
 export const file_batuta_operations: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvb3BlcmF0aW9ucy5wcm90bxIGYmF0dXRhIlcKF1BsYW5JbnN0YWxsYXRpb25SZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHdmVyc2lvbhgCIAEoCRIRCgRkaXNrGAMgASgJSACIAQFCBwoFX2Rpc2siXAoQT3BlcmF0aW9uUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSFwoKYWxzb193aXBlcxgDIAEoCUgAiAEBQg0KC19hbHNvX3dpcGVzInIKDFBvd2VyUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSCwoDbm93GAMgASgIEg0KBWZvcmNlGAQgASgIEhMKC3Bvd2VyX2N5Y2xlGAUgASgIEg8KB3JvbGxpbmcYBiABKAgiPQoMRHJhaW5SZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBILCgNub3cYAyABKAgiZwoTT3V0T2ZTZXJ2aWNlUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSCwoDbm93GAMgASgIEg4KBnJlYXNvbhgEIAEoCRIRCglwb3dlcl9vZmYYBSABKAgiWgoOUmVwbGFjZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEhEKCXN1Y2Nlc3NvchgDIAEoCRITCgtmaW5nZXJwcmludBgEIAEoCSJ3CgtXaXBlUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSDQoFZGlza3MYAyADKAkSEgoKZGF0YV9kaXNrcxgEIAMoCRIOCgZ6ZXJvZXMYBSABKAgSEwoLZmluZ2VycHJpbnQYBiABKAkiWwoOUmVsZWFzZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEhEKCWxvc2VfZXRjZBgDIAEoCBIUCgxvbmx5X2lmX2RlYWQYBCABKAgiQgoQUmVhZG1pdEFzUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSDAoEdXVpZBgDIAEoCSKPAQoOUmVhZG9wdFJlcXVlc3QSDwoHY2x1c3RlchgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEhAKCG1hY2hpbmVzGAMgAygJEgsKA3NldBgEIAEoCRIPCgdpbnN0YWxsGAUgASgIEhYKDmZvcmdldF9taXNzaW5nGAYgASgIEhMKC2ZpbmdlcnByaW50GAcgASgJIkYKDFJlYWRvcHRSZXBseRIPCgdlZmZlY3RzGAEgAygJEhMKC2ZpbmdlcnByaW50GAIgASgJEhAKCGluc3RhbGxzGAMgAygJInYKDk9wZXJhdGlvblJlcGx5Eg8KB2VmZmVjdHMYASADKAkSEQoJaXNfcXVldWVkGAIgASgIEhcKD2xlZnRfYnlfcmVsZWFzZRgDIAMoCRISCgphbHNvX3dpcGVzGAQgASgJEhMKC2ZpbmdlcnByaW50GAUgASgJImMKEkNoZWNrSGVhbHRoUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEhEKCXRvbGVyYXRlZBgCIAMoCRIpCghiYXNlbGluZRgDIAEoCzIXLmJhdHV0YS5PdXRjb21lQmFzZWxpbmUibgoQQ2hlY2tIZWFsdGhSZXBseRIOCgZwYXNzZWQYASABKAgSDgoGcmVhc29uGAIgASgJEg8KB2ZhaWxpbmcYAyADKAkSKQoIYmFzZWxpbmUYBCABKAsyFy5iYXR1dGEuT3V0Y29tZUJhc2VsaW5lMrsJChdNYWNoaW5lT3BlcmF0aW9uU2VydmljZRI2CgZSZWJvb3QSFC5iYXR1dGEuUG93ZXJSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjoKBkNvcmRvbhIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjwKCFVuY29yZG9uEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSNQoFRHJhaW4SFC5iYXR1dGEuRHJhaW5SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkcKEFRha2VPdXRPZlNlcnZpY2USGy5iYXR1dGEuT3V0T2ZTZXJ2aWNlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJDCg9SZXR1cm5Ub1NlcnZpY2USGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJACgxDYW5jZWxSZWJvb3QSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJDCgtDaGVja0hlYWx0aBIaLmJhdHV0YS5DaGVja0hlYWx0aFJlcXVlc3QaGC5iYXR1dGEuQ2hlY2tIZWFsdGhSZXBseRI4CghTaHV0ZG93bhIULmJhdHV0YS5Qb3dlclJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOwoHUG93ZXJPbhIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjgKBExvY2sSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI6CgZVbmxvY2sSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI5CgdSZXBsYWNlEhYuYmF0dXRhLlJlcGxhY2VSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkUKEUNhbmNlbFJlcGxhY2VtZW50EhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSMwoEV2lwZRITLmJhdHV0YS5XaXBlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI5CgdSZWxlYXNlEhYuYmF0dXRhLlJlbGVhc2VSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5Ej0KCVJlYWRtaXRBcxIYLmJhdHV0YS5SZWFkbWl0QXNSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjcKB1JlYWRvcHQSFi5iYXR1dGEuUmVhZG9wdFJlcXVlc3QaFC5iYXR1dGEuUmVhZG9wdFJlcGx5EksKEFBsYW5JbnN0YWxsYXRpb24SHy5iYXR1dGEuUGxhbkluc3RhbGxhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHliBnByb3RvMw", [file_batuta_rollout]);
+  fileDesc("ChdiYXR1dGEvb3BlcmF0aW9ucy5wcm90bxIGYmF0dXRhIlcKF1BsYW5JbnN0YWxsYXRpb25SZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHdmVyc2lvbhgCIAEoCRIRCgRkaXNrGAMgASgJSACIAQFCBwoFX2Rpc2sicwoQT3BlcmF0aW9uUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSFwoKYWxzb193aXBlcxgDIAEoCUgAiAEBEhUKDW5hbWVzX2J1dHRvbnMYBCABKAhCDQoLX2Fsc29fd2lwZXMiiQEKDFBvd2VyUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSCwoDbm93GAMgASgIEg0KBWZvcmNlGAQgASgIEhMKC3Bvd2VyX2N5Y2xlGAUgASgIEg8KB3JvbGxpbmcYBiABKAgSFQoNbmFtZXNfYnV0dG9ucxgHIAEoCCJUCgxEcmFpblJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBIVCg1uYW1lc19idXR0b25zGAQgASgIIn4KE091dE9mU2VydmljZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBIOCgZyZWFzb24YBCABKAkSEQoJcG93ZXJfb2ZmGAUgASgIEhUKDW5hbWVzX2J1dHRvbnMYBiABKAgicQoOUmVwbGFjZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEhEKCXN1Y2Nlc3NvchgDIAEoCRITCgtmaW5nZXJwcmludBgEIAEoCRIVCg1uYW1lc19idXR0b25zGAUgASgIIo4BCgtXaXBlUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSDQoFZGlza3MYAyADKAkSEgoKZGF0YV9kaXNrcxgEIAMoCRIOCgZ6ZXJvZXMYBSABKAgSEwoLZmluZ2VycHJpbnQYBiABKAkSFQoNbmFtZXNfYnV0dG9ucxgHIAEoCCJyCg5SZWxlYXNlUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSEQoJbG9zZV9ldGNkGAMgASgIEhQKDG9ubHlfaWZfZGVhZBgEIAEoCBIVCg1uYW1lc19idXR0b25zGAUgASgIIkIKEFJlYWRtaXRBc1JlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgwKBHV1aWQYAyABKAkijwEKDlJlYWRvcHRSZXF1ZXN0Eg8KB2NsdXN0ZXIYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIQCghtYWNoaW5lcxgDIAMoCRILCgNzZXQYBCABKAkSDwoHaW5zdGFsbBgFIAEoCBIWCg5mb3JnZXRfbWlzc2luZxgGIAEoCBITCgtmaW5nZXJwcmludBgHIAEoCSJGCgxSZWFkb3B0UmVwbHkSDwoHZWZmZWN0cxgBIAMoCRITCgtmaW5nZXJwcmludBgCIAEoCRIQCghpbnN0YWxscxgDIAMoCSJ2Cg5PcGVyYXRpb25SZXBseRIPCgdlZmZlY3RzGAEgAygJEhEKCWlzX3F1ZXVlZBgCIAEoCBIXCg9sZWZ0X2J5X3JlbGVhc2UYAyADKAkSEgoKYWxzb193aXBlcxgEIAEoCRITCgtmaW5nZXJwcmludBgFIAEoCSJjChJDaGVja0hlYWx0aFJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIRCgl0b2xlcmF0ZWQYAiADKAkSKQoIYmFzZWxpbmUYAyABKAsyFy5iYXR1dGEuT3V0Y29tZUJhc2VsaW5lIm4KEENoZWNrSGVhbHRoUmVwbHkSDgoGcGFzc2VkGAEgASgIEg4KBnJlYXNvbhgCIAEoCRIPCgdmYWlsaW5nGAMgAygJEikKCGJhc2VsaW5lGAQgASgLMhcuYmF0dXRhLk91dGNvbWVCYXNlbGluZTK7CQoXTWFjaGluZU9wZXJhdGlvblNlcnZpY2USNgoGUmVib290EhQuYmF0dXRhLlBvd2VyUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI6CgZDb3Jkb24SGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI8CghVbmNvcmRvbhIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjUKBURyYWluEhQuYmF0dXRhLkRyYWluUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJHChBUYWtlT3V0T2ZTZXJ2aWNlEhsuYmF0dXRhLk91dE9mU2VydmljZVJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSQwoPUmV0dXJuVG9TZXJ2aWNlEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSQAoMQ2FuY2VsUmVib290EhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSQwoLQ2hlY2tIZWFsdGgSGi5iYXR1dGEuQ2hlY2tIZWFsdGhSZXF1ZXN0GhguYmF0dXRhLkNoZWNrSGVhbHRoUmVwbHkSOAoIU2h1dGRvd24SFC5iYXR1dGEuUG93ZXJSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjsKB1Bvd2VyT24SGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI4CgRMb2NrEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOgoGVW5sb2NrEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOQoHUmVwbGFjZRIWLmJhdHV0YS5SZXBsYWNlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJFChFDYW5jZWxSZXBsYWNlbWVudBIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjMKBFdpcGUSEy5iYXR1dGEuV2lwZVJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOQoHUmVsZWFzZRIWLmJhdHV0YS5SZWxlYXNlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI9CglSZWFkbWl0QXMSGC5iYXR1dGEuUmVhZG1pdEFzUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI3CgdSZWFkb3B0EhYuYmF0dXRhLlJlYWRvcHRSZXF1ZXN0GhQuYmF0dXRhLlJlYWRvcHRSZXBseRJLChBQbGFuSW5zdGFsbGF0aW9uEh8uYmF0dXRhLlBsYW5JbnN0YWxsYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5YgZwcm90bzM", [file_batuta_rollout]);
 
 /**
  * An installation or an upgrade of a machine that is in no cluster.
@@ -77,6 +77,13 @@ export type OperationRequest = Message<"batuta.OperationRequest"> & {
    * @generated from field: optional string also_wipes = 3;
    */
   alsoWipes?: string | undefined;
+
+  /**
+   * Effects and refusals advise the buttons of the web interface instead of commands.
+   *
+   * @generated from field: bool names_buttons = 4;
+   */
+  namesButtons: boolean;
 };
 
 /**
@@ -130,6 +137,13 @@ export type PowerRequest = Message<"batuta.PowerRequest"> & {
    * @generated from field: bool rolling = 6;
    */
   rolling: boolean;
+
+  /**
+   * As in OperationRequest.
+   *
+   * @generated from field: bool names_buttons = 7;
+   */
+  namesButtons: boolean;
 };
 
 /**
@@ -161,6 +175,13 @@ export type DrainRequest = Message<"batuta.DrainRequest"> & {
    * @generated from field: bool now = 3;
    */
   now: boolean;
+
+  /**
+   * As in OperationRequest.
+   *
+   * @generated from field: bool names_buttons = 4;
+   */
+  namesButtons: boolean;
 };
 
 /**
@@ -206,6 +227,13 @@ export type OutOfServiceRequest = Message<"batuta.OutOfServiceRequest"> & {
    * @generated from field: bool power_off = 5;
    */
   powerOff: boolean;
+
+  /**
+   * As in OperationRequest.
+   *
+   * @generated from field: bool names_buttons = 6;
+   */
+  namesButtons: boolean;
 };
 
 /**
@@ -244,6 +272,13 @@ export type ReplaceRequest = Message<"batuta.ReplaceRequest"> & {
    * @generated from field: string fingerprint = 4;
    */
   fingerprint: string;
+
+  /**
+   * As in OperationRequest.
+   *
+   * @generated from field: bool names_buttons = 5;
+   */
+  namesButtons: boolean;
 };
 
 /**
@@ -296,6 +331,13 @@ export type WipeRequest = Message<"batuta.WipeRequest"> & {
    * @generated from field: string fingerprint = 6;
    */
   fingerprint: string;
+
+  /**
+   * As in OperationRequest.
+   *
+   * @generated from field: bool names_buttons = 7;
+   */
+  namesButtons: boolean;
 };
 
 /**
@@ -334,6 +376,13 @@ export type ReleaseRequest = Message<"batuta.ReleaseRequest"> & {
    * @generated from field: bool only_if_dead = 4;
    */
   onlyIfDead: boolean;
+
+  /**
+   * As in OperationRequest.
+   *
+   * @generated from field: bool names_buttons = 5;
+   */
+  namesButtons: boolean;
 };
 
 /**

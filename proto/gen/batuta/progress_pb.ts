@@ -594,7 +594,7 @@ export type Operation_Action = Message<"batuta.Operation.Action"> & {
   command: string;
 
   /**
-   * It is a remedy for `obstacle`. The likeliest remedy is the first action.
+   * It runs the remedy of `obstacle` that has the same command. These come first, in that order.
    *
    * @generated from field: bool is_remedy = 6;
    */
