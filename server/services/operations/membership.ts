@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+import { sh } from "../../../lib/base/shell.ts";
 
 /**
  * Locks, replaces and wipes cluster members by editing their MachineSetNode. Controllers do the
@@ -7,7 +8,6 @@
  * @module
  */
 
-import { sh } from "../../../lib/base/shell.ts";
 import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
 import { retryOnConflict } from "../../../lib/base/retry.ts";
 import { draftOf, listResources, peekResource } from "../../../lib/cosi/typed.ts";
@@ -33,7 +33,7 @@ import {
   findSkipNote,
   lockNoteOf,
 } from "../../../resources/maintenance/skips.ts";
-import { type Operation, refusal, writeFor } from "./operation.ts";
+import { advised, type Operation, refusal, writeFor } from "./operation.ts";
 import { findRequest, requestDataWipe, withdrawDataWipe } from "./requests.ts";
 import {
   isRemovalCancelable,
@@ -70,7 +70,7 @@ function getNode(operation: Operation): Node {
     node === undefined
       ? "it is in no cluster"
       : isRemovalCancelable(node.metadata)
-      ? `it is leaving its cluster; "${sh`batuta ctl machine wipe ${operation.id} --cancel`}" keeps it`
+      ? `it is leaving its cluster; ${advised(operation, "Cancel removal")} keeps it`
       : "it is leaving its cluster",
   );
 }

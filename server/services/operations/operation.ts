@@ -26,6 +26,11 @@ import {
 } from "../../../controllers/safety/guards/guards.ts";
 import type { Configs } from "../../view/preview/configs.ts";
 import { createHash } from "node:crypto";
+import {
+  commandOfButton,
+  type MachineButton,
+  OVERRIDE_LABELS,
+} from "../../../resources/machine/operation_buttons.ts";
 
 /** The parts of the server that operations use. */
 export interface OperationParts extends MachineAccess {
@@ -53,6 +58,8 @@ export interface Operation extends Omit<OperationParts, keyof MachineAccess> {
   readonly id: string;
   readonly cluster: string | undefined;
   readonly dryRun: boolean;
+  /** The caller is the web interface. */
+  readonly namesButtons?: boolean | undefined;
   /** Takes the IDs of the disks to erase, before any change. Throws unless the plan named those. */
   readonly checkReviewed?: (disks: readonly string[]) => void;
 }
@@ -76,6 +83,23 @@ export async function withFingerprint(
 /** The error for a refused operation. */
 export function refusal({ verb, id }: Operation, why: string): CodedError {
   return new CodedError("failedPrecondition", `Cannot ${verb} machine "${id}": ${why}`);
+}
+
+/** Names another operation on the machine as the caller starts it, in quotes. */
+export function advised({ id, namesButtons }: Operation, button: MachineButton): string {
+  return `"${namesButtons ? button : commandOfButton(button, id)}"`;
+}
+
+/** Adds to a refusal how the caller repeats the operation without the check. */
+export function withOverride(
+  { id, namesButtons }: Operation,
+  why: string,
+  button: MachineButton,
+  flag: keyof typeof OVERRIDE_LABELS,
+): string {
+  const reason = button === "Take out of service" ? ["--reason", "TEXT"] : [];
+  const command = commandOfButton(button, id, `--${flag}`, ...reason);
+  return `${why}; "${namesButtons ? OVERRIDE_LABELS[flag] : command}" overrides this check`;
 }
 
 /** Checks a row of the table of guards. A guard refuses with a text that says what to do. */

@@ -8,7 +8,6 @@
  */
 
 import { CodedError } from "../../../lib/base/errors.ts";
-import { sh } from "../../../lib/base/shell.ts";
 import { draftOf, peekResource } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { OutOfServiceRequest } from "../../../proto/gen/batuta/operations_pb.ts";
@@ -17,7 +16,7 @@ import { BOOT_TIMEOUT_MS } from "../../../resources/machine/machine_state.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { reasonProblem } from "../../../resources/maintenance/out_of_service.ts";
 import { InfraMachineConfig } from "../../../resources/provider/infra_machine.ts";
-import { type Operation, refusal, writeFor } from "./operation.ts";
+import { advised, type Operation, refusal, writeFor } from "./operation.ts";
 import { checkLaterShutdown, powerOn } from "./power.ts";
 import { checkDrain, findRequest, putRequest } from "./requests.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
@@ -35,7 +34,7 @@ export async function takeOutOfService(
   if (problem !== undefined) {
     throw new CodedError("invalidArgument", refusal(operation, `the reason ${problem}`).message);
   }
-  const drained = await checkDrain(operation, now, "out-of-service");
+  const drained = await checkDrain(operation, now, "Take out of service");
   const ofEtcd = powerOff ? await checkLaterShutdown(operation) : [];
   await putRequest(operation, DisruptionPurpose.DRAIN, { now, outOfService: { reason, powerOff } });
   const switchedOn = peekResource(state, InfraMachineConfig, id) === undefined
@@ -51,13 +50,14 @@ export async function takeOutOfService(
 }
 
 /** The operations that have begun, and that the state out of service does not end. */
-function describeRunningOperations({ state, id, cluster = "" }: Operation): string[] {
+function describeRunningOperations(operation: Operation): string[] {
+  const { state, id, cluster = "" } = operation;
   const { phase, annotations = {} } = peekResource(state, MachineSetNode, id)?.metadata ?? {};
   const effects: string[] = [];
   if (phase === "tearingDown" || ANNOTATION_REPLACE in annotations) {
-    const command = sh`batuta ctl machine wipe ${id} --cancel`;
+    const command = advised(operation, "Cancel removal");
     effects.push(
-      `its pending removal or replacement can still wipe it, unless you run "${command}"`,
+      `its pending removal or replacement can still wipe it, unless you run ${command}`,
     );
   }
   if (peekResource(state, ClusterSecretsRotationStatus, cluster)?.spec.phase) {
@@ -72,8 +72,8 @@ export async function returnToService(operation: Operation): Promise<string[]> {
   const stored = findRequest(operation);
   const mark = stored?.spec.outOfService;
   if (stored === undefined || mark === undefined) {
-    const command = sh`batuta ctl machine uncordon ${id}`;
-    throw refusal(operation, `it is not out of service; "${command}" ends a drain or a cordon`);
+    const command = advised(operation, "Uncordon");
+    throw refusal(operation, `it is not out of service; ${command} ends a drain or a cordon`);
   }
   const isConnected = peekResource(state, Machine, id)?.spec.connected === true;
   const provided = peekResource(state, InfraMachineConfig, id)?.spec;

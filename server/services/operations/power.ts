@@ -7,7 +7,6 @@
  */
 
 import { CodedError, codeOf } from "../../../lib/base/errors.ts";
-import { sh } from "../../../lib/base/shell.ts";
 import { withEtcdMutex } from "../../../controllers/safety/etcd/mutex.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import type { PowerRequest } from "../../../proto/gen/batuta/operations_pb.ts";
@@ -15,7 +14,7 @@ import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
 import { findHold, type Overrides } from "../../../resources/maintenance/hold.ts";
 import { InfraMachineConfig } from "../../../resources/provider/infra_machine.ts";
 import { switchOn } from "./provider_power.ts";
-import { clearMachine, type Operation, refusal } from "./operation.ts";
+import { advised, clearMachine, type Operation, refusal, withOverride } from "./operation.ts";
 import { countVoters, hasMember, sendAsUnavailable } from "./voters.ts";
 import { faultTolerance, isQuorum } from "../../../controllers/safety/etcd/quorum.ts";
 import { whyApiWouldStop } from "./api_servers.ts";
@@ -32,6 +31,7 @@ import type { ClearedMachine } from "./destructive_calls.ts";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
 import { describeSoleEndpoint } from "../../view/preview/sole_endpoint.ts";
 import { predictPinned } from "./pinned_workloads.ts";
+import { commandOfButton } from "../../../resources/machine/operation_buttons.ts";
 
 type Urgency = Pick<PowerRequest, "now" | "force">;
 type Send = (machine: ClearedMachine) => Promise<void>;
@@ -120,7 +120,7 @@ export async function shutDown(operation: Operation, urgency: Urgency): Promise<
     ...ofEndpoint,
     peekResource(state, InfraMachineConfig, id) === undefined
       ? "the server cannot switch it on again"
-      : `"${sh`batuta ctl machine power-on ${id}`}" switches it on again`,
+      : `${advised(operation, "Power on")} switches it on again`,
   ];
 }
 
@@ -133,10 +133,12 @@ export async function checkLaterShutdown(operation: Operation): Promise<string[]
   if (!hasMember(operation)) return [];
   const { effects, risk, isOnly } = await judgeEtcd(operation);
   if (risk === undefined && !isOnly) return [...effects, ...await describeEndpoint(operation)];
-  const command = sh`batuta ctl machine shutdown ${operation.id}` + (isOnly ? "" : " --force");
+  const command = isOnly || operation.namesButtons
+    ? advised(operation, "Shut down")
+    : `"${commandOfButton("Shut down", operation.id, "--force")}"`;
   throw refusal(
     operation,
-    `${risk ?? "it is the only control plane"}; ${without}, and then run "${command}" if you ` +
+    `${risk ?? "it is the only control plane"}; ${without}, and then run ${command} if you ` +
       "accept an outage of the Kubernetes API",
   );
 }
@@ -169,16 +171,16 @@ async function takeDown(
   send: Send,
 ): Promise<string[]> {
   const { state, talos, clock, id, cluster = "", dryRun } = operation;
-  const anyway = (why: string | undefined, flag: string) =>
-    why && `${why}; "${sh`batuta ctl machine ${command} ${id} ${flag}`}" overrides this check`;
+  const anyway = (why: string | undefined, flag: "now" | "force") =>
+    why && withOverride(operation, why, command === "reboot" ? "Reboot" : "Shut down", flag);
   const check = (risk?: string): ClearedMachine => {
     const found = findHold(peekHolds(state, cluster), "request", {
       nowMs: clock.nowMs(),
       machine: id,
     });
-    const hold = anyway(found?.blocker.message, "--now");
+    const hold = anyway(found?.blocker.message, "now");
     const row = force ? "powerForced" : now ? "powerNow" : "powerAtOnce";
-    const quorum = anyway(risk, "--force");
+    const quorum = anyway(risk, "force");
     return clearMachine(operation, row, { pause: hold, window: hold, quorum });
   };
   const sendTo = (machine: ClearedMachine) =>

@@ -37,7 +37,7 @@ import {
   LABEL_STATIC_MACHINE,
 } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { type Operation, refusal, writeFor } from "./operation.ts";
+import { advised, type Operation, refusal, writeFor } from "./operation.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 
 type Member = Resource<typeof ClusterMachine>;
@@ -56,7 +56,7 @@ export async function release(operation: Operation, loseEtcd: boolean): Promise<
     throw refusal(
       operation,
       `it is to stay in cluster "${cluster}"; remove it from the cluster first with ` +
-        `"${sh`batuta ctl machine wipe ${id}`}" or in the cluster's template`,
+        `${advised(operation, "Remove from cluster")} or in the cluster's template`,
     );
   }
   const isLast = holdsLastData(state, member);

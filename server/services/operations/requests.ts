@@ -34,7 +34,7 @@ import { Machine } from "../../../resources/machine/machine.ts";
 import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { findHold, listInactivePauses } from "../../../resources/maintenance/hold.ts";
 import { TalosConfig } from "../../../resources/talos/talos_session.ts";
-import { type Operation, refusal, writeFor } from "./operation.ts";
+import { advised, type Operation, refusal, withOverride, writeFor } from "./operation.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 import { describeDisk } from "../../../resources/machine/disks.ts";
@@ -74,14 +74,14 @@ export async function putRequest(
   const isSame = stored?.spec.purpose === purpose;
   if (stored?.spec.outOfService && !fields.outOfService) {
     if (purpose === Purpose.REMOVAL) return await setDataDisks(operation, stored, fields.dataDisks);
-    const command = sh`batuta ctl machine return-to-service ${id}`;
-    throw refusal(operation, `it is out of service; run "${command}" first`);
+    const command = advised(operation, "Return to service");
+    throw refusal(operation, `it is out of service; run ${command} first`);
   }
   if (stored && !isSame && purpose !== Purpose.REMOVAL && stored.spec.purpose !== Purpose.REMOVAL) {
     throw refusal(
       operation,
       stored.spec.purpose === Purpose.DRAIN
-        ? `it is drained on request; run "${sh`batuta ctl machine uncordon ${id}`}" first`
+        ? `it is drained on request; run ${advised(operation, "Uncordon")} first`
         : `its reboot is not finished; "${sh`batuta ctl rollout undo ${cluster}/reboot`}" withdraws it`,
     );
   }
@@ -193,10 +193,10 @@ export async function uncordon(operation: Operation): Promise<string[]> {
   const { outOfService, dataDisks = [] } = findRequest(operation)?.spec ?? {};
   const wasOut = outOfService !== undefined;
   if (wasOut && dataDisks.length > 0) {
-    const command = sh`batuta ctl machine return-to-service ${operation.id}`;
+    const command = advised(operation, "Return to service");
     throw refusal(
       operation,
-      `it is out of service, and its wipe is queued; run "${command}" instead`,
+      `it is out of service, and its wipe is queued; run ${command} instead`,
     );
   }
   // The request goes first, because a drain cordons the node again in each round.
@@ -210,16 +210,16 @@ export async function uncordon(operation: Operation): Promise<string[]> {
 
 /** Requests a drain that lasts until the node is uncordoned. */
 export async function drain(operation: Operation, now: boolean): Promise<string[]> {
-  const effect = await checkDrain(operation, now, "drain");
+  const effect = await checkDrain(operation, now, "Drain");
   await putRequest(operation, Purpose.DRAIN, { now });
-  return [effect, `it uses the budget until "${sh`batuta ctl machine uncordon ${operation.id}`}"`];
+  return [effect, `it uses the budget until ${advised(operation, "Uncordon")}`];
 }
 
 /** Refuses a drain that a pause or a window holds, and returns its effect. */
 export async function checkDrain(
   operation: Operation,
   now: boolean,
-  subcommand: "drain" | "out-of-service",
+  button: "Drain" | "Take out of service",
 ): Promise<string> {
   const { state, clock, id, cluster = "" } = operation;
   const { name } = await findNode(operation);
@@ -229,9 +229,7 @@ export async function checkDrain(
     overrides: { now },
   });
   if (hold !== undefined) {
-    const words = sh`batuta ctl machine ${subcommand} ${id} --now`;
-    const command = subcommand === "drain" ? words : `${words} --reason TEXT`;
-    throw refusal(operation, `${hold.blocker.message}; "${command}" overrides this check`);
+    throw refusal(operation, withOverride(operation, hold.blocker.message, button, "now"));
   }
   return `node "${name}" is cordoned and its pods are evicted, once the disruption budget and ` +
     "the health checks allow it";

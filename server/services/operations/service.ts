@@ -43,6 +43,7 @@ import { createStabilityCheck } from "../../../controllers/rollout/gate/prefligh
 interface Request {
   readonly machine: string;
   readonly dryRun: boolean;
+  readonly namesButtons?: boolean;
 }
 
 type Work<R> = (operation: Operation, request: R) => Promise<string[]>;
@@ -52,7 +53,7 @@ function begin(
   parts: OperationParts,
   call: CallContext,
   verb: string,
-  { machine, dryRun }: Request,
+  { machine, dryRun, namesButtons }: Request,
   role: "Reader" | "Operator" = "Operator",
 ): Operation {
   const { state, authorizer } = parts;
@@ -64,7 +65,7 @@ function begin(
     authorizer.require(authorizer.principalOf(call), role, cluster);
   }
   const machines = createDestructiveCalls(parts, call);
-  return { ...parts, machines, call, verb, id, cluster, dryRun };
+  return { ...parts, machines, call, verb, id, cluster, dryRun, namesButtons };
 }
 
 function readId(field: string, text: string): string {

@@ -31,7 +31,6 @@ import { Disks } from "../world/disks.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { IN_CLUSTER } from "../world/user.ts";
 import { confirm, previewOf, readRows, sentencesOf } from "./page.ts";
-import { withButtonNames } from "../../../ui/core/preview/button_names.ts";
 import { readableOf } from "../../../ui/core/preview/documents.ts";
 import { unacknowledgedOf } from "../../../resources/risk/risk.ts";
 
@@ -261,7 +260,7 @@ Deno.test("the page previews what the CLI's dry run prints", async (t) => {
       const named = (text: string): string =>
         withHostNames(text, (id) => rows.find((each) => each.id === id)?.name)
           .replace(/node-(\d)/g, (_, number) => fixture.world.machines[number - 1]?.hostname ?? "");
-      const printed = named(withButtonNames(output));
+      const printed = named(output.replace(/"batuta ctl machine [^"]+"/g, ""));
       const { steps, skipped = [] } = preview.plan;
       const requested = steps.map((step) =>
         titleOf(step) + (isWrite(step) ? ` ${readableOf(step.type, step.after)}` : "")

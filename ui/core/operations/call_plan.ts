@@ -18,46 +18,41 @@ import type { Plan } from "../preview/proposal.ts";
 import { call } from "../preview/steps.ts";
 import { ctl } from "../text/safe.ts";
 import { count } from "../text/format.ts";
+import {
+  commandOfButton,
+  type MachineButton,
+} from "../../../resources/machine/operation_buttons.ts";
+
+/** The button label of an operation. */
+export type Verb = MachineButton | "Cancel reboot";
 
 interface Operation {
   readonly method: keyof typeof MachineOperationService.method;
-  /** The equivalent `ctl machine` subcommand and its flags. */
-  readonly words: readonly [string, ...string[]];
-  /** The equivalent `ctl` command, if it is not `machine`. */
-  readonly group?: string;
+  /** With these, the equivalent command returns at once, as the page does. */
+  readonly flags?: readonly string[];
   readonly weight?: Plan["weight"];
 }
 
-const WIPE = {
-  method: "wipe",
-  words: ["wipe", "--yes", "--no-wait"],
-  weight: "dataLoss",
-} as const;
+const NO_WAIT = ["--no-wait"];
+const WIPE = { method: "wipe", flags: ["--yes", ...NO_WAIT], weight: "dataLoss" } as const;
 
 const OPERATIONS = {
-  "Reboot": { method: "reboot", words: ["reboot", "--no-wait"], weight: "reboot" },
-  "Cancel reboot": { method: "cancelReboot", group: "delete", words: ["disruptionrequests"] },
-  "Cordon": { method: "cordon", words: ["cordon"] },
-  "Uncordon": { method: "uncordon", words: ["uncordon"] },
-  "Drain": { method: "drain", words: ["drain", "--no-wait"], weight: "restart" },
-  "Take out of service": {
-    method: "takeOutOfService",
-    words: ["out-of-service", "--no-wait"],
-    weight: "restart",
-  },
-  "Return to service": { method: "returnToService", words: ["return-to-service", "--no-wait"] },
-  "Shut down": { method: "shutdown", words: ["shutdown"] },
-  "Power on": { method: "powerOn", words: ["power-on", "--no-wait"] },
-  "Replace": { method: "replace", words: ["replace", "--no-wait"], weight: "dataLoss" },
-  "Cancel replacement": { method: "cancelReplacement", words: ["replace", "--cancel"] },
+  "Reboot": { method: "reboot", flags: NO_WAIT, weight: "reboot" },
+  "Cancel reboot": { method: "cancelReboot" },
+  "Cordon": { method: "cordon" },
+  "Uncordon": { method: "uncordon" },
+  "Drain": { method: "drain", flags: NO_WAIT, weight: "restart" },
+  "Take out of service": { method: "takeOutOfService", flags: NO_WAIT, weight: "restart" },
+  "Return to service": { method: "returnToService", flags: NO_WAIT },
+  "Shut down": { method: "shutdown" },
+  "Power on": { method: "powerOn", flags: NO_WAIT },
+  "Replace": { method: "replace", flags: NO_WAIT, weight: "dataLoss" },
+  "Cancel replacement": { method: "cancelReplacement" },
   "Remove from cluster": WIPE,
-  "Cancel removal": { method: "cancelReplacement", words: ["wipe", "--cancel"] },
+  "Cancel removal": { method: "cancelReplacement" },
   "Wipe disks": WIPE,
-  "Release": { method: "release", words: ["release"], weight: "dataLoss" },
-} as const satisfies Record<string, Operation>;
-
-/** The button label of an operation. */
-export type Verb = keyof typeof OPERATIONS;
+  "Release": { method: "release", weight: "dataLoss" },
+} as const satisfies Record<Verb, Operation>;
 
 /** Options that some operations accept. */
 export interface Choices {
@@ -112,8 +107,7 @@ export async function planCalls(
       problems: [`At most ${count(MAX_MACHINES, "machine")} at a time: select fewer`],
     };
   }
-  const { method, group = "machine", words: [subcommand, ...flags], weight }: Operation =
-    OPERATIONS[verb];
+  const { method, flags = [], weight }: Operation = OPERATIONS[verb];
   const reviewed = new Map<string, { alsoWipes: string; fingerprint: string }>();
   // The dry runs of several replacements all name the same free machine.
   const sharesSuccessor = verb === "Replace" && rows.length > 1;
@@ -123,6 +117,7 @@ export async function planCalls(
       ...reviewed.get(id),
       machine: id,
       dryRun,
+      namesButtons: true,
     }, {
       timeoutMs: TIMEOUT_MS,
     });
@@ -168,9 +163,12 @@ export async function planCalls(
         `${all.length > 1 ? `Each of ${count(all.length, "machine")}` : all[0]?.row.name}: ${text}.`
       ),
     ],
-    command: taken.map(({ id }) => ctl(group, subcommand, id, ...flags, ...flagsOf(choices)))
-      .join("\n"),
-    name: taken.length === 1 ? taken[0]?.name : subcommand,
+    command: taken.map(({ id }) =>
+      verb === "Cancel reboot"
+        ? ctl("delete", "disruptionrequests", id)
+        : commandOfButton(verb, id, ...flags, ...flagsOf(choices))
+    ).join("\n"),
+    name: taken.length === 1 ? taken[0]?.name : weight ? method : "wipe",
     follow: taken.map(machineRef),
     independent: true,
     skipped,

@@ -10,7 +10,6 @@ import { rowOf } from "../fleet/testing.ts";
 import { titleOf } from "../preview/steps.ts";
 import { findOverride, planCalls } from "./call_plan.ts";
 import { parseLabels } from "./write_plans.ts";
-import { withButtonNames } from "../preview/button_names.ts";
 
 Deno.test("parseLabels() accepts various separators and quotes", () => {
   for (
@@ -83,20 +82,4 @@ Deno.test("findOverride() offers the flag that the server accepts, whatever its 
   strictEqual(await offer("force", "a"), "force");
   strictEqual(await offer("force", "a", "b"), undefined);
   strictEqual(await offer("neither", "a"), undefined);
-});
-
-Deno.test("withButtonNames() names a button only for a command that has one", () => {
-  const id = crypto.randomUUID();
-  const texts = [
-    `run "batuta ctl machine uncordon ${id}" first`,
-    `"batuta ctl machine wipe ${id} --cancel" keeps it`,
-    `"batuta ctl machine reboot ${id} --now" overrides it`,
-    `run "batuta ctl machine revoke ${id}"`,
-  ];
-  deepStrictEqual(texts.map(withButtonNames), [
-    'choose "Uncordon" first',
-    '"Cancel removal" keeps it',
-    '"Preview without waiting" overrides it',
-    texts[3],
-  ]);
 });

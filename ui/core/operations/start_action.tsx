@@ -22,7 +22,7 @@ import { DisksForm, JoinForm, LabelForm, OutOfServiceForm, ReplaceForm } from ".
 import { planSkips } from "./skip_plan.ts";
 import { planRemoval } from "./write_plans.ts";
 import { Badge } from "../parts/badge.tsx";
-import { OVERRIDE_LABELS } from "../preview/button_names.ts";
+import { OVERRIDE_LABELS } from "../../../resources/machine/operation_buttons.ts";
 
 /** The button label of a machine action. */
 export type MachineActionName =

@@ -8,7 +8,6 @@ import { count, formatNumber } from "../text/format.ts";
 import { verdictWordOf } from "../../../resources/risk/risk.ts";
 import type { PreviewResult } from "./preview_result.ts";
 import { masked } from "./documents.ts";
-import { withButtonNames } from "./button_names.ts";
 
 /** The server's sentence only counts the machines, so their UUIDs follow it. */
 function withMachines(
@@ -44,7 +43,7 @@ export function describePreview(
     "clashes" | "isComplete"
   >,
 ): Record<"refusals" | "skipped" | "risks" | "warnings" | "effects" | "configurations", string[]> {
-  const shown = (text: string) => withButtonNames(masked(plan, text));
+  const shown = (text: string) => masked(plan, text);
   const said = (isWarning: boolean): string[] =>
     actions.filter((one) => one.isWarning === isWarning).map((one) =>
       shown(withMachines(one.text, one))
