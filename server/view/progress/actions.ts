@@ -1,114 +1,74 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** What a user can do about an operation: the remedies for its blocker first. @module */
+/** The buttons of an operation: those that run the remedies of its blocker, and its controls. @module */
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
-import { ctl } from "../../../lib/base/shell.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import {
   type Operation,
-  type Operation_Action as Action,
   Operation_ActionSchema as ActionSchema,
 } from "../../../proto/gen/batuta/progress_pb.ts";
-import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CONNECTED } from "../../../resources/labels.ts";
-import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 import { findHold, isPause } from "../../../resources/maintenance/hold.ts";
-import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
-import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
 import { describeRollout, patchOfChange } from "../../../controllers/shared/recorded_rollouts.ts";
 import { commandOfVerb, type VerbRequest } from "../../../resources/rollout/verbs.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
-import { listDrained, subcommandToEndDrain } from "../../../resources/maintenance/drains.ts";
 import type { ProgressFacts } from "./operation.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { isUndoing } from "./configs.ts";
+import { type Remedy, RemedySchema } from "../../../proto/gen/batuta/view_pb.ts";
+import { listRemedies } from "../remedies/list.ts";
 
 type Draft = MessageInitShape<typeof ActionSchema> & { readonly kind: string };
 
 /** More buttons than this would hide the rollout. */
 const MAX_OF_KIND = 3;
 
-/** The blockers that a retry of the patches ends. */
-const RETRIED = [
-  RolloutReason.PatchRolledBack,
-  RolloutReason.RollbackProposed,
-  RolloutReason.PatchHeld,
-].map(({ code }) => code);
-
 /** An action that is a verb of `batuta ctl rollout`. */
 function verbAction(kind: string, label: string, operation: VerbRequest): Draft {
   return { kind, label, operation, command: commandOfVerb(operation) };
 }
 
-/** One action for each rollout of an operation. */
-function forEachRollout(
-  facts: ProgressFacts,
-  { rollouts }: Operation,
-  label: string,
-  draftOf: (label: string, target: string) => Draft,
-): Draft[] {
-  return rollouts.map((id) =>
-    draftOf(
-      rollouts.length === 1 ? label : `${label} (${id})`,
-      `${facts.cluster.metadata.id}/${id}`,
-    )
-  );
+/** The kind and the label of `rollout resume`. */
+function nameResume(cluster: string, { target, all, now }: VerbRequest): [string, string] {
+  if (all) return ["resume-all", "Resume all clusters"];
+  if (now) return ["start-now", "Start now"];
+  if (target === `${cluster}/config`) return ["retry-patches", "Resume this rollout"];
+  return [target === cluster ? "resume" : "resume-rollout", "Resume"];
 }
 
-function ofBlocker(facts: ProgressFacts, operation: Operation, code: string): Draft[] {
-  const { view, rows, state, cluster: { metadata: { id } } } = facts;
-  switch (code) {
-    case RolloutReason.ClusterPaused.code:
-      return [verbAction("resume", "Resume", { verb: "resume", target: id })];
-    case RolloutReason.AllClustersPaused.code:
-      return [verbAction("resume-all", "Resume all clusters", { verb: "resume", all: true })];
-    case RolloutReason.RolloutPaused.code: {
-      const paused = peekHolds(state, id).rollouts?.paused.map(({ rollout }) => rollout) ?? [];
-      const own = paused.filter((rollout) => operation.rollouts.includes(rollout));
-      return forEachRollout(
-        facts,
-        { ...operation, rollouts: own.length > 0 ? own : paused },
-        "Resume",
-        (label, target) => verbAction("resume-rollout", label, { verb: "resume", target }),
-      );
-    }
-    case RolloutReason.ClusterLocked.code:
-      return [{ kind: "unlock-cluster", label: "Unlock", command: ctl("cluster", "unlock", id) }];
-    case RolloutReason.OutsideMaintenanceWindow.code: {
-      const command = ctl("cluster", "window", "open", id);
-      const alone = forEachRollout(
-        facts,
-        operation,
-        "Start now",
-        (label, target) => verbAction("start-now", label, { verb: "resume", target, now: true }),
-      );
-      return [...alone.slice(1 - MAX_OF_KIND), {
-        kind: "open-window",
-        label: "Open a window now",
-        command,
-      }];
-    }
-    case DisruptionReason.DrainUsesBudget.code:
-      return listDrained(view(ClusterDisruptions).get(id)?.spec).map((machine) => {
-        const kind = subcommandToEndDrain(view(ClusterMachineStatus).get(machine));
-        const name = rows.get(machine)?.name || machine;
-        const label = kind === "uncordon" ? `Uncordon ${name}` : `Return ${name} to service`;
-        return { kind, label, targets: [machine], command: ctl("machine", kind, machine) };
-      });
+/** The button that runs the command of a remedy, if the page has one. */
+function buttonOf({ cluster, rows }: ProgressFacts, { args, command }: Remedy): Draft | undefined {
+  const [noun, verb = "", target = "", flag] = args;
+  const name = rows.get(target)?.name || target;
+  const targets = [target];
+  const all = target === "--all";
+  const request = all ? { verb, all } : { verb, target, now: flag === "--now" };
+  switch (`${noun} ${verb}`) {
+    case "rollout resume":
+      // A staged upgrade has its own page and service.
+      if (target.startsWith("fleet/")) return undefined;
+      return verbAction(...nameResume(cluster.metadata.id, request), request);
+    case "rollout undo":
+      return verbAction("undo", "Undo", request);
+    case "rollout skip":
+      return { ...verbAction("skip", `Skip ${name}`, request), targets };
+    case "rollout approve":
+      return { ...verbAction("accept-risk", "Approve", request), targets };
+    case "cluster unlock":
+      return { kind: "unlock-cluster", label: "Unlock", command };
+    case "cluster window":
+      return { kind: "open-window", label: "Open a window now", command };
+    case "machine uncordon":
+      return { kind: verb, label: `Uncordon ${name}`, targets, command };
+    case "machine return-to-service":
+      return { kind: verb, label: `Return ${name} to service`, targets, command };
   }
-  const risks = view(ClusterRiskStatus).get(id)?.spec.risks ?? [];
-  return risks.filter((risk) => risk.code === code && risk.verdict === RiskVerdict.UNACKNOWLEDGED)
-    .map((risk) => ({
-      ...verbAction("accept-risk", "Approve", { verb: "approve", target: risk.id }),
-      targets: [risk.id],
-    }));
 }
 
 /** A revert returns to the last content that passed. A git source would undo it. */
@@ -140,7 +100,7 @@ function isAbortable({ view, cluster: { metadata, spec } }: ProgressFacts, kind:
 /** The actions that undo an operation, or try it again. */
 function ofOperation(facts: ProgressFacts, operation: Operation): Draft[] {
   const { id } = facts.cluster.metadata;
-  const { kind, phase, obstacle, machines } = operation;
+  const { kind, phase, machines } = operation;
   const target = `${id}/${kind}`;
   const actions: Draft[] = [];
   if (kind === "config") {
@@ -148,7 +108,7 @@ function ofOperation(facts: ProgressFacts, operation: Operation): Draft[] {
     const mayUndo = phase === "failed" || phase === "rolled-back" ||
       !isUndoing(facts, operation.rollouts);
     if (mayUndo) actions.push(...listReverts(facts, operation).slice(0, MAX_OF_KIND));
-    if (phase === "rolled-back" || RETRIED.includes(obstacle?.code ?? "")) {
+    if (phase === "rolled-back") {
       actions.push(verbAction("retry-patches", "Resume this rollout", { verb: "resume", target }));
     }
   }
@@ -203,29 +163,54 @@ function listRolloutPauses(facts: ProgressFacts, operation: Operation): Draft[] 
     if (!paused.some(({ rollout }) => rollout === name)) {
       return verbAction("pause-rollout", `Pause only ${subject}`, { verb: "pause", target });
     }
-    const isRemedy = operation.obstacle?.code === RolloutReason.RolloutPaused.code;
-    return isRemedy
-      ? []
-      : verbAction("resume-rollout", `Resume ${subject}`, { verb: "resume", target });
+    return verbAction("resume-rollout", `Resume ${subject}`, { verb: "resume", target });
   });
 }
 
-/** The actions of an operation whose phase and blocker are known. */
-export function listActions(facts: ProgressFacts, operation: Operation): Action[] {
-  const { kind, phase, obstacle } = operation;
-  const isFailure = phase === "failed" || phase === "rolled-back";
+/** The actions that an operation has whatever stops it. */
+function listControls(facts: ProgressFacts, operation: Operation): Draft[] {
   const target = facts.cluster.metadata.id;
   const isPaused = isPause(
     findHold(peekHolds(facts.state, target), "request", { nowMs: facts.nowMs }),
   );
-  const remedies = obstacle ? ofBlocker(facts, operation, obstacle.code).slice(0, MAX_OF_KIND) : [];
   return [
-    ...remedies.map((draft) => ({ ...draft, isRemedy: true })),
-    ...isRollout(kind) && phase === "progressing" && !isPaused
+    ...isRollout(operation.kind) && operation.phase === "progressing" && !isPaused
       ? [verbAction("pause", "Pause", { verb: "pause", target })]
       : [],
-    ...ofOperation(facts, operation).map((draft) => ({ ...draft, isRemedy: isFailure })),
+    ...ofOperation(facts, operation),
     ...listSkips(facts, operation).slice(0, MAX_OF_KIND),
     ...listRolloutPauses(facts, operation).slice(-MAX_OF_KIND),
+  ];
+}
+
+/** A hold, and a failure that no wait has published yet, come without the remedies of their code. */
+async function addRemedies(
+  { reader, cluster: { metadata } }: ProgressFacts,
+  { obstacle, rollouts }: Operation,
+): Promise<void> {
+  if (obstacle === undefined || obstacle.remedies.length > 0 || obstacle.causedBy) return;
+  const remedies = await listRemedies({
+    reader,
+    code: obstacle.code,
+    cluster: metadata.id,
+    ref: metadata,
+    blockers: [],
+    machines: [reader.findMachine(obstacle.machine) ?? []].flat(),
+    named: [],
+    rollouts,
+  });
+  obstacle.remedies = remedies.map((remedy) => create(RemedySchema, remedy));
+}
+
+/** Adds the actions to an operation whose phase and blocker are known. */
+export async function addActions(facts: ProgressFacts, operation: Operation): Promise<void> {
+  await addRemedies(facts, operation);
+  const controls = listControls(facts, operation);
+  const remedies = (operation.obstacle?.remedies ?? []).flatMap((remedy) =>
+    controls.find(({ command }) => command === remedy.command) ?? buttonOf(facts, remedy) ?? []
+  );
+  operation.actions = [
+    ...remedies.map((draft) => ({ ...draft, isRemedy: true })),
+    ...controls.filter((draft) => !remedies.includes(draft)),
   ].map((draft) => create(ActionSchema, draft));
 }

@@ -47,6 +47,7 @@ import { progressOf } from "./upgrades.ts";
 import { conclude } from "./verdict.ts";
 import { isControlPlaneChanging } from "../fleet/row.ts";
 import { byCauseFirst, withRemedies } from "../explain/diagnosis.ts";
+import { addActions } from "./actions.ts";
 
 /** The dependencies of a progress feed. */
 export interface ProgressSource extends RolloutSources {
@@ -125,6 +126,7 @@ async function describeCluster(
   const facts: ProgressFacts = {
     cluster,
     view,
+    reader,
     rows: new Map(machines.map((row) => [row.id, row])),
     state: sources.state,
     mayRead: reader.has,
@@ -141,7 +143,10 @@ async function describeCluster(
   const problems = groupProblems(withServerFaults(reader, causes), nowMs);
   const obstacles = await withRemedies(reader, problems.slice(0, MAX_PROBLEMS));
   const others = assignFaults(operations, findProblems(obstacles, rows), rows);
-  for (const operation of operations) conclude(facts, operation, obstacles);
+  for (const operation of operations) {
+    conclude(facts, operation, obstacles);
+    await addActions(facts, operation);
+  }
   const isHeld = blockers.some(({ isFailure }) => isFailure) ||
     operations.some(({ obstacle }) => obstacle !== undefined);
   const status = view(ClusterStatus).get(id)?.spec;

@@ -28,6 +28,7 @@ import type { Row } from "../fleet/row.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
 import { adviceOf } from "../../../resources/reasons/declared_remedies.ts";
+import type { Situation } from "../remedies/situation.ts";
 
 /** The cluster's machines, by UUID. */
 export type Rows = ReadonlyMap<
@@ -41,6 +42,7 @@ export interface ProgressFacts {
   readonly cluster: Resource<typeof Cluster>;
   /** The resources with the cluster's label that the caller may read. */
   readonly view: LiveView;
+  readonly reader: Situation["reader"];
   readonly rows: Rows;
   /** All resources, so that every caller gets the same verdict. Their texts are not for every caller. */
   readonly state: StateView;

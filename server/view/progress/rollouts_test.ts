@@ -17,7 +17,7 @@ import {
   MachineUpgradeSpec_Step as UpgradeStep,
 } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { Probe_Result as Result } from "../../../proto/gen/batuta/verification_pb.ts";
-import { type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
+import { type Obstacle, ObstacleSchema, RemedySchema } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
@@ -27,10 +27,7 @@ import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
 import { ANNOTATION_WAS_READY, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import {
-  ClusterDisruptions,
-  MachineDisruption,
-} from "../../../resources/maintenance/disruption.ts";
+import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { assignFaults } from "./faults.ts";
@@ -39,6 +36,8 @@ import { listOperations } from "./operations.ts";
 import { listPatchStatuses } from "./patches.ts";
 import { at, factsOf, machineOf, recordsOf, resourceOf, type RolloutInit } from "./testing.ts";
 import { conclude } from "./verdict.ts";
+import { commandRemedy, manualRemedy, NO_LOSS } from "../../../resources/reasons/remedy.ts";
+import { addActions } from "./actions.ts";
 
 type Resources = Resource<ResourceType>[];
 
@@ -99,7 +98,11 @@ function derive(
     machines: operation?.machines.map(({ id, phase, isCanary }) =>
       `${id} ${phase}${isCanary ? " canary" : ""}`
     ),
-    actions: operation?.actions.map(({ command }) => command.replace("batuta ctl ", "")),
+    async listActions() {
+      ok(operation);
+      await addActions(facts, operation);
+      return operation.actions.map(({ command }) => command.replace("batuta ctl ", ""));
+    },
     patches: listPatchStatuses(facts, operations).map(({ phase, text }) => `${phase}: ${text}`),
   };
 }
@@ -109,13 +112,13 @@ const QUEUED = { cp1: Phase.QUEUED, w1: Phase.QUEUED };
 const TESTING = patching({ ...QUEUED, w2: CANARY });
 const ROLLED_BACK = { ...QUEUED, w2: { ...CANARY, phase: Phase.ROLLED_BACK } };
 
-Deno.test("a patch shows its author, its canary with each check, and the queued machines", () => {
+Deno.test("a patch shows its author, its canary with each check, and the queued machines", async () => {
   const probes = [
     { kind: "dns", target: "example.com", baseline: Result.PASSED, result: Result.PASSED },
     { kind: "time", baseline: Result.PASSED },
     { kind: "pull", baseline: Result.FAILED, message: "no registry" },
   ];
-  const { operation, machines, actions, patches } = derive(
+  const { operation, machines, listActions, patches } = derive(
     [...TESTING, resourceOf(ConfigVerification, "w2", { probes })],
   );
   strictEqual(operation?.headline, "Rolling out patch no-forward: 0 of 3 machines done");
@@ -129,7 +132,7 @@ Deno.test("a patch shows its author, its canary with each check, and the queued 
   ]);
   strictEqual(operation.machines[0].checks[1]?.statement, "The machine resolves example.com");
   // The canary is not connected, so it can be skipped before any timeout.
-  deepStrictEqual(actions, [
+  deepStrictEqual(await listActions(), [
     "rollout pause prod",
     "rollout undo prod/r0",
     "rollout skip w2",
@@ -138,14 +141,17 @@ Deno.test("a patch shows its author, its canary with each check, and the queued 
   deepStrictEqual(patches, ["progressing: rolling out, on 0 of 3 machines"]);
 });
 
-Deno.test("a rollback names its machine, counts the untouched ones, and needs a person", () => {
+Deno.test("a rollback names its machine, counts the untouched ones, and needs a person", async () => {
   const rollback = resourceOf(ConfigRollback, "w2", {
     failed: WITH_PATCH,
     restored: {},
     isComplete: true,
     failure: { summary: "the network probe fails", since: at(2_010) },
   });
-  const { operation, machines, actions, patches } = derive([...patching(ROLLED_BACK), rollback]);
+  const { operation, machines, listActions, patches } = derive([
+    ...patching(ROLLED_BACK),
+    rollback,
+  ]);
   strictEqual(
     operation?.headline,
     "Patch no-forward was rolled back on host-w2; the other 2 machines are untouched",
@@ -156,7 +162,7 @@ Deno.test("a rollback names its machine, counts the untouched ones, and needs a 
     "the network probe fails",
   ]);
   deepStrictEqual(machines, ["w2 rolled-back canary", "cp1 queued", "w1 queued"]);
-  deepStrictEqual(actions, [
+  deepStrictEqual(await listActions(), [
     `rollout undo prod/${operation.rollouts[0]}`,
     "rollout resume prod/config",
   ]);
@@ -227,20 +233,20 @@ Deno.test("a finished patch is watched, and a locked machine keeps no rollout op
   deepStrictEqual(partial.patches, ["partial: on 2 of 3 machines; skipped: host-w3"]);
 });
 
-Deno.test("only a pause without an end needs a person, and only after the running step", () => {
-  const verdictOf = (resources: Resources, pause: { until?: ReturnType<typeof at> }) => {
+Deno.test("only a pause without an end needs a person, and only after the running step", async () => {
+  const verdictOf = async (resources: Resources, pause: { until?: ReturnType<typeof at> }) => {
     const maintenance = resourceOf(ClusterMaintenance, "prod", { pause });
-    const { operation, actions } = derive([...resources, maintenance]);
-    return [operation?.phase, operation?.needsPerson, actions?.[0]];
+    const { operation, listActions } = derive([...resources, maintenance]);
+    return [operation?.phase, operation?.needsPerson, (await listActions())[0]];
   };
   const queued = patching({ w1: Phase.QUEUED });
-  deepStrictEqual(verdictOf(queued, {}), ["paused", true, "rollout resume prod"]);
-  deepStrictEqual(verdictOf(queued, { until: at(20_000) }), [
+  deepStrictEqual(await verdictOf(queued, {}), ["paused", true, "rollout resume prod"]);
+  deepStrictEqual(await verdictOf(queued, { until: at(20_000) }), [
     "paused",
     false,
     "rollout resume prod",
   ]);
-  deepStrictEqual(verdictOf(TESTING, {}), ["paused", false, "rollout resume prod"]);
+  deepStrictEqual(await verdictOf(TESTING, {}), ["paused", false, "rollout resume prod"]);
 });
 
 Deno.test("a fault that the change may fix, or of a machine whose turn is later, stops nothing", () => {
@@ -254,9 +260,13 @@ Deno.test("a fault that the change may fix, or of a machine whose turn is later,
   strictEqual(phaseOf(TESTING, "MachineDisconnected"), "progressing");
 });
 
-Deno.test("an upgrade that waits for a drained machine is blocked, and offers the uncordon", () => {
+Deno.test("an upgrade that waits for a drained machine is blocked, and offers the uncordon", async () => {
   const upgrade = { standing: UpgradeState.UPGRADING, step: UpgradeStep.DRAIN };
-  const { operation, machines, actions } = derive(
+  const remedies = [
+    manualRemedy("Power w1 on.", "powerOn", NO_LOSS),
+    commandRemedy("Let w1 run pods again.", ["machine", "uncordon", "w1"], NO_LOSS),
+  ].map((remedy) => create(RemedySchema, remedy));
+  const { operation, machines, listActions } = derive(
     [
       ...["cp1", "w1"].flatMap((id) => machineOf(id, "ready")),
       ...recordsOf({ spec: { change: { kind: Kind.TALOS } }, machines: QUEUED }),
@@ -264,15 +274,12 @@ Deno.test("an upgrade that waits for a drained machine is blocked, and offers th
       resourceOf(MachineUpgrade, "w1", { standing: UpgradeState.DUE }),
       resourceOf(MachineUpgrade, "cp1", upgrade),
       resourceOf(MachineDisruption, "cp1", { purpose: Purpose.UPGRADE, step: Step.QUEUED }),
-      resourceOf(ClusterDisruptions, "prod", {
-        grants: [{ machine: "w1", purpose: Purpose.DRAIN }],
-      }),
     ],
-    { problems: [obstacle("DrainUsesBudget", "cp1")] },
+    { problems: [{ ...obstacle("DrainUsesBudget", "cp1"), remedies }] },
   );
   deepStrictEqual([operation?.phase, operation?.needsPerson], ["blocked", true]);
   deepStrictEqual(machines, ["cp1 queued", "w1 queued"]);
-  deepStrictEqual(actions, ["machine uncordon w1", "rollout undo prod/talos"]);
+  deepStrictEqual(await listActions(), ["machine uncordon w1", "rollout undo prod/talos"]);
 });
 
 Deno.test("a rolling reboot lists the machines that are back, and not those that were withdrawn", () => {

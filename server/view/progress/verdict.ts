@@ -25,7 +25,6 @@ import { ProgressDeadlineStatus } from "../../../resources/rollout/rollout.ts";
 import { isOverdue } from "../explain/overdue.ts";
 import { rank } from "../explain/problems.ts";
 import { counted } from "../preview/context.ts";
-import { listActions } from "./actions.ts";
 import { addChecks } from "./checks.ts";
 import { isUndoing, subjectOf } from "./configs.ts";
 import { codesOf } from "../../../lib/base/reason.ts";
@@ -253,6 +252,5 @@ export function conclude(
   if (operation.kind === "config" && operation.obstacle && operation.phase !== "paused") {
     operation.title = `Rollout of ${subjectOf(facts, operation)}`;
   }
-  operation.actions = listActions(facts, operation);
   if (operation.phase !== "watching") addChecks(facts, operation);
 }

@@ -16,7 +16,7 @@ import { Badge } from "../../core/parts/badge.tsx";
 import { type Action, Button } from "../../core/parts/button.tsx";
 import { Card } from "../../core/parts/card.tsx";
 import type { IconName } from "../../core/parts/icon.tsx";
-import { Code, Link, Text, Time } from "../../core/parts/text.tsx";
+import { Link, Text, Time } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/propose.ts";
 import { capitalize, count } from "../../core/text/format.ts";
 import { Fold, Problem } from "../../core/why/why.tsx";
@@ -81,6 +81,15 @@ export function OperationCard({ cluster, operation, secondsLeft, links, controlO
   const buttonsOf = useOffers(cluster);
   const named = useNamesIn([detail]);
   const { remedies = [], common = [], rare = [] } = Object.groupBy(actions, groupOf);
+  const buttonOf = (command: string) => {
+    const [button] = remedies.filter((offer) => offer.command === command).flatMap(buttonsOf);
+    const kind = command === obstacle?.remedies[0]?.command ? "primary" : undefined;
+    return button && (
+      <div>
+        <Button {...button} kind={kind} />
+      </div>
+    );
+  };
   const isAtRest = phase === "watching" || phase === "queued";
   const list = <MachineList operation={operation} controlOf={controlOf} />;
   return (
@@ -108,12 +117,7 @@ export function OperationCard({ cluster, operation, secondsLeft, links, controlO
               obstacle={obstacle}
               headline={operation.headline}
               isInHeadline={phase === "blocked" || phase === "paused"}
-              remedies={remedies.length > 0 && remedies.map((offer, at) => {
-                const [button] = buttonsOf(offer);
-                return button
-                  ? <Button {...button} key={offer.label} kind={at === 0 ? "primary" : undefined} />
-                  : <Code key={at} label={offer.label} text={offer.command} />;
-              })}
+              buttonOf={buttonOf}
             />
           </ul>
         </div>

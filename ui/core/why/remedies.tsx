@@ -2,6 +2,7 @@
 
 /** The symptoms of a problem, and the ways to end it. @module */
 
+import type { ReactNode } from "react";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { describeSymptom } from "../../../resources/reasons/problem_text.ts";
 import { Code, Text } from "../parts/text.tsx";
@@ -23,15 +24,26 @@ export function Symptoms({ symptoms }: Pick<Obstacle, "symptoms">) {
   );
 }
 
+/** The button that runs a command, if there is one. */
+export type ButtonOf = (command: string) => ReactNode;
+
 /** Lists remedies in the server's order, from the least loss to the most. */
-export function Remedies({ remedies }: Pick<Obstacle, "remedies">) {
+export function Remedies(
+  { remedies, buttonOf }: Pick<Obstacle, "remedies"> & { buttonOf?: ButtonOf | undefined },
+) {
   return (
     <ol className="remedies" aria-label="Remedies">
       {remedies.map(({ description, command, loses }, at) => (
         <li key={at}>
           <div className="stack tight">
             <Text value={description.replaceAll("`", '"')} />
-            {command && <Code text={command} label={`Command of remedy ${at + 1}`} />}
+            {command &&
+              (buttonOf?.(command) ?? (
+                <Code
+                  text={command}
+                  label={`Command of remedy ${at + 1}`}
+                />
+              ))}
             <span className="muted">
               <Text value={`Loses: ${loses}.`} />
             </span>

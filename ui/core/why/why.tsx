@@ -19,7 +19,7 @@ import { capitalize, count } from "../text/format.ts";
 import { IncidentCause } from "./incident_cause.tsx";
 import { SeverityBadge } from "./severity_badge.tsx";
 import { onlyCauses } from "../../../resources/reasons/problem_text.ts";
-import { Remedies, Symptoms } from "./remedies.tsx";
+import { type ButtonOf, Remedies, Symptoms } from "./remedies.tsx";
 
 /** The server explains at most this many resources. */
 const MAX_REFS = 200;
@@ -122,12 +122,12 @@ interface ProblemProps {
   readonly headline?: string;
   /** The headline has the reason too. */
   readonly isInHeadline?: boolean;
-  /** Buttons, in place of the suggested command and the patches to revert. */
-  readonly remedies?: ReactNode;
+  /** Buttons, in place of the commands of remedies and the patches to revert. */
+  readonly buttonOf?: ButtonOf;
 }
 
 /** A list item with a reason and its next step. */
-export function Problem({ obstacle, context, headline, isInHeadline, remedies }: ProblemProps) {
+export function Problem({ obstacle, context, headline, isInHeadline, buttonOf }: ProblemProps) {
   const { reason, since, attempts, code, severity, nextStep, command, chain, machine } = obstacle;
   const { machineNames: names, count: total, incident } = obstacle;
   const isNormal = parseSeverity(severity) === "progress";
@@ -161,24 +161,17 @@ export function Problem({ obstacle, context, headline, isInHeadline, remedies }:
         {attempts > 1 && <span>{count(attempts, "attempt")}</span>}
       </div>
       {incident && (
-        <IncidentCause incident={incident} reason={reason} hasRemedies={Boolean(remedies)} />
+        <IncidentCause incident={incident} reason={reason} hasRemedies={buttonOf !== undefined} />
       )}
       {nextStep && !isNormal && !hasSteps && (
         <p>
           <Text value={nextStep.replaceAll("`", '"')} />
         </p>
       )}
-      {remedies
-        ? <div className="row remedy-buttons">{remedies}</div>
-        : hasSteps
-        ? <Remedies remedies={obstacle.remedies} />
+      {hasSteps
+        ? <Remedies remedies={obstacle.remedies} buttonOf={buttonOf} />
         : command && !isNormal && <Code text={command} label="Suggested command" />}
-      {remedies && hasSteps && (
-        <Fold title="All remedies">
-          <Remedies remedies={obstacle.remedies} />
-        </Fold>
-      )}
-      {!remedies && <Symptoms symptoms={obstacle.symptoms} />}
+      {!buttonOf && <Symptoms symptoms={obstacle.symptoms} />}
       {chain.length > 0 && (
         <Fold title="Details">
           <ol className="chain">
