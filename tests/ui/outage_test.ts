@@ -79,7 +79,7 @@ uiTest("every client reports an outage of four of six nodes", {
     match(await output("machine", "list"), /^Action required in one: 5 machines are named/m);
     doesNotMatch(await output("machine", "list", "-o", "json"), /Action required/);
     await line.click();
-    await page.locator(".page-title").getByText(/action required|blocked/).waitFor();
+    await page.locator(".page-title").getByText("action required").waitFor();
     await inspect(page, "duplicate-cluster");
   });
 });

@@ -44,9 +44,9 @@ import { ControlPlaneTab } from "./control_plane_tab.tsx";
 import { useClusterDownloads } from "./downloads.ts";
 import {
   activitiesOf,
-  findClusterProblem,
   formatHealthyCount,
   healthOf,
+  listClusterProblems,
   restoreActivities,
   ROLLING_OUT,
   withProblem,
@@ -85,7 +85,8 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
     ...activitiesOf(view?.(OngoingTask).values() ?? []),
   ];
   const members = useMembers(id).value ?? [];
-  const problem = findClusterProblem(useProblems().value?.obstacles ?? [], id);
+  const problems = listClusterProblems(useProblems().value?.obstacles ?? [], id);
+  const [problem] = problems;
   const operations = useProgress(id).value?.operations ?? [];
   const own = healthOf(status?.spec, activities, members);
   const isRollingOut = own.tone === "running" &&
@@ -94,6 +95,7 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
   const health = withStop(
     withProblem(isRollingOut ? ROLLING_OUT : own, problem),
     stopped,
+    problems,
     status?.spec,
   );
   const isLocked = cluster !== undefined && isLockedCluster(cluster);

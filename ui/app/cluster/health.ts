@@ -78,9 +78,9 @@ export function restoreActivities(
     : [];
 }
 
-/** The most urgent of a cluster's open problems that needs a person or is an outage. */
-export function findClusterProblem(all: readonly Obstacle[], id: string): Obstacle | undefined {
-  return all.find(({ clusters, needsPerson, isOutage, isFault }) =>
+/** A cluster's open problems that need a person or are an outage, the most urgent first. */
+export function listClusterProblems(all: readonly Obstacle[], id: string): Obstacle[] {
+  return all.filter(({ clusters, needsPerson, isOutage, isFault }) =>
     (needsPerson || isOutage && isFault) && clusters.includes(id)
   );
 }
@@ -96,19 +96,24 @@ export function withProblem(
   return { tone: "attention", word, text: problem.reason };
 }
 
-/** A stopped rollout gives its cluster the state of its card, unless the cluster has a worse one. */
+/**
+ * A paused rollout gives its state to a cluster without a problem, and a failed one to a cluster
+ * whose only problem is that failure. A blocked rollout is only the consequence of a problem.
+ */
 export function withStop(
   health: Health,
-  stopped: Pick<Operation, "kind" | "phase"> | undefined,
+  stopped: Pick<Operation, "kind" | "phase" | "obstacle"> | undefined,
+  problems: readonly Pick<Obstacle, "code">[],
   status: ClusterStatusSpec | undefined,
 ): Health {
-  if (stopped === undefined || !isRollout(stopped.kind) || !status?.kubernetesAPIReady) {
-    return health;
-  }
-  const tone = toneOfPhase(stopped.phase);
-  const isWorse = health.tone === "attention" &&
-    (tone !== "attention" || status.machines?.connected === 0);
-  return isWorse ? health : { tone, word: describePhase(stopped.phase) };
+  if (stopped === undefined || !isRollout(stopped.kind)) return health;
+  const { phase, obstacle } = stopped;
+  const isReachable = status?.kubernetesAPIReady && status.machines?.connected !== 0;
+  const isCause = (phase === "failed" || phase === "rolled-back") &&
+    problems.every(({ code }) => code === obstacle?.code);
+  return isReachable && (isCause || health.tone !== "attention")
+    ? { tone: toneOfPhase(phase), word: describePhase(phase) }
+    : health;
 }
 
 /**

@@ -8,7 +8,8 @@ import {
   OngoingTaskSpecSchema,
 } from "../../../proto/gen/omni/specs_pb.ts";
 import type { MachineState } from "../../core/fleet/row.ts";
-import { activitiesOf, type Health, healthOf, withStop } from "./health.ts";
+import { activitiesOf, healthOf, ROLLING_OUT, withProblem, withStop } from "./health.ts";
+import { ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
 
 /** The badge of a cluster in which only the running machines are connected. */
 function badgeOf(...states: MachineState[]): string[] {
@@ -51,17 +52,19 @@ Deno.test("the badge names the Talos upgrade while the Kubernetes upgrade waits 
   deepEqual(healthOf(undefined, activitiesOf(tasks), []).word, "upgrading Talos");
 });
 
-Deno.test("a stopped rollout has one state, unless the cluster has a worse one", () => {
+Deno.test("a stopped rollout has one state, unless the cluster has another problem", () => {
   const status = create(ClusterStatusSpecSchema, { kubernetesAPIReady: true });
-  const wordOf = (health: Health, phase: string, of = status) =>
-    withStop(health, { kind: "config", phase }, of).word;
-  const [busy, broken] = [{ tone: "changing", word: "rolling out" }, {
-    tone: "attention",
-    word: "not ready",
-  }] as const;
-  deepEqual([wordOf(busy, "paused"), wordOf(broken, "rolled-back")], ["paused", "rolled back"]);
+  const obstacle = create(ObstacleSchema, { code: "Own" });
+  const wordOf = (phase: string, codes: string[], of = status) => {
+    const problems = codes.map((code) => ({ code, reason: "", needsPerson: true }));
+    const health = withProblem(ROLLING_OUT, problems[0]);
+    return withStop(health, { kind: "config", phase, obstacle }, problems, of).word;
+  };
+  deepEqual([wordOf("paused", []), wordOf("rolled-back", ["Own"])], ["paused", "rolled back"]);
   deepEqual([
-    wordOf(broken, "paused"),
-    wordOf(broken, "failed", { ...status, kubernetesAPIReady: false }),
-  ], ["not ready", "not ready"]);
+    wordOf("paused", ["Other"]),
+    wordOf("blocked", ["Own"]),
+    wordOf("rolled-back", ["Own", "Other"]),
+    wordOf("failed", ["Own"], { ...status, kubernetesAPIReady: false }),
+  ], Array(4).fill("action required"));
 });

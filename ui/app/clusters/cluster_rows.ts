@@ -32,8 +32,8 @@ import { isLockedCluster } from "../cluster/cluster_proposals.ts";
 import {
   activitiesOf,
   type Activity,
-  findClusterProblem,
   healthOf,
+  listClusterProblems,
   withProblem,
 } from "../cluster/health.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
@@ -133,7 +133,7 @@ export function useClusterRows(): Remote<readonly ClusterRow[]> {
         membersOf.get(id) ?? [],
         paused.get(id),
         outdated.has(id),
-        findClusterProblem(problems ?? [], id),
+        listClusterProblems(problems ?? [], id)[0],
       );
     }).sort((a, b) => a.rank - b.rank || compareNames(a.id, b.id));
   }, [clusters, statuses, tasks, maintenances, releases, named, fleet, problems, nowMs]);
