@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import type { Metadata, ResourceType } from "../../../lib/cosi/resource.ts";
 import { writableAccess } from "../../../resources/access.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { TALOS_CACHE_NAMESPACE } from "../../../resources/namespaces.ts";
@@ -15,6 +15,7 @@ import { permissionsOf } from "../../../resources/permissions.ts";
 import type { RequiredRole } from "../../core/hooks/permissions.ts";
 import { shortType } from "../../core/text/type_name.ts";
 import { satisfies } from "../../../resources/auth/roles.ts";
+import type { Column } from "../../../resources/text/print.ts";
 
 /** The types that the API serves to clients. */
 export const SERVED_TYPES: readonly ResourceType[] = CATALOGUE.filter(({ access }) =>
@@ -50,4 +51,9 @@ export const MASK = "******";
 /** Whether a type's spec can hold credentials, which is why a Reader may not read it. */
 export function holdsSecrets(type: ResourceType): boolean {
   return type.display.sensitive || !satisfies("Reader", permissionsOf(type).read);
+}
+
+/** The text of a cell while the spec is hidden. No column declares whether it has a secret. */
+export function maskedText({ text }: Column, spec: unknown, metadata: Metadata): string {
+  return text({}, metadata) || text(spec, metadata) && MASK;
 }

@@ -27,7 +27,7 @@ import { ctl } from "../../core/text/safe.ts";
 import { shortType } from "../../core/text/type_name.ts";
 import { capitalize, count, formatNumber } from "../../core/text/format.ts";
 import { DocumentDialog } from "./document_dialog.tsx";
-import { findType, holdsSecrets, isWritable, MASK } from "./known_types.ts";
+import { findType, holdsSecrets, isWritable, maskedText } from "./known_types.ts";
 
 /** The initial limit, because resources are large. A label filter finds the others. */
 const FIRST = 1_000;
@@ -35,15 +35,19 @@ const MOST = 10_000;
 
 const specs = new WeakMap<Undecoded, unknown>();
 
-function tableOf(type: ResourceType, idOf: (row: Undecoded) => string): Column<Undecoded>[] {
-  const own = columnsOf({ type: type.type, ...type.display }).map(({ name, text }) => {
+function tableOf(
+  type: ResourceType,
+  idOf: (row: Undecoded) => string,
+  isMasked: boolean,
+): Column<Undecoded>[] {
+  const own = columnsOf({ type: type.type, ...type.display }).map((column) => {
     const cell = (row: Undecoded): string => {
       if (!specs.has(row)) specs.set(row, specOf(row));
-      const value = text(specs.get(row), row.metadata);
-      return value && holdsSecrets(type) && /token|password|secret|args/i.test(name) ? MASK : value;
+      const spec = specs.get(row);
+      return isMasked ? maskedText(column, spec, row.metadata) : column.text(spec, row.metadata);
     };
     return {
-      title: capitalize(name),
+      title: capitalize(column.name),
       isSpare: true,
       cell,
       sort: cell,
@@ -93,7 +97,12 @@ export function ResourcesScreen({ params: [name = ""] }: { params: readonly stri
   // An ID that is a secret must not appear in the browser's history.
   const isSecret = type !== undefined && permissionsOf(type).hasSecretId;
   const idOf = ({ metadata: { id } }: Undecoded): string => isSecret ? tokenFingerprint(id) : id;
-  const columns = useMemo(() => type ? tableOf(type, idOf) : [{ title: "ID", cell: idOf }], [type]);
+  const [revealed, reveal] = useState("");
+  const isMasked = type !== undefined && holdsSecrets(type) && revealed !== full;
+  const columns = useMemo(
+    () => type ? tableOf(type, idOf, isMasked) : [{ title: "ID", cell: idOf }],
+    [type, isMasked],
+  );
   const text = words.filter((word) => !word.includes("=")).join(" ");
   const found = useMemo(() => {
     const matches = matching(text);
@@ -115,6 +124,9 @@ export function ResourcesScreen({ params: [name = ""] }: { params: readonly stri
       run: () => setCreating(true),
     }]
     : [];
+  if (isMasked && columnsOf({ type: full, ...type.display }).length > 0) {
+    actions.push({ label: "Reveal", run: () => reveal(full) });
+  }
   const empty = (
     <Empty title={filter ? "Nothing matches" : "No resources"}>
       {type
