@@ -8,7 +8,7 @@ import {
   MachineInstallDiskConfig,
   MachineInstallDiskStatus,
 } from "../../../resources/machine/installation.ts";
-import { useExisting } from "../../core/hooks/resources.ts";
+import { useResources } from "../../core/hooks/resources.ts";
 import { Badge } from "../../core/parts/badge.tsx";
 import type { Action } from "../../core/parts/button.tsx";
 import { Card } from "../../core/parts/card.tsx";
@@ -21,12 +21,16 @@ import type { Plan } from "../../core/preview/proposal.ts";
 import { creation, removal, update } from "../../core/preview/steps.ts";
 import type { MachineProps } from "./machine_hooks.ts";
 import { describeContent, formatDiskSize } from "../../../resources/machine/disks.ts";
+import { both } from "../../core/connection/remote.ts";
+import { Load } from "../../core/parts/load.tsx";
 
 /** Renders the disk table and the "Choose install disk" action. */
 export function MachineDisks({ machine: { metadata: { id }, spec } }: MachineProps) {
-  const install = useExisting(MachineInstallDiskStatus, id).value?.spec;
-  const config = useExisting(MachineInstallDiskConfig, id);
+  const status = useResources(MachineInstallDiskStatus, { id });
+  const install = status.value?.[0]?.spec;
+  const choice = both(useResources(MachineInstallDiskConfig, { id }), status);
   const [isChoosing, setChoosing] = useState(false);
+  const close = (): void => setChoosing(false);
   const disks = spec.hardware?.blockdevices ?? [];
   const isInstalled = disks.some(({ systemDisk }) => systemDisk);
   const columns: Column<typeof disks[number]>[] = [
@@ -82,13 +86,14 @@ export function MachineDisks({ machine: { metadata: { id }, spec } }: MachinePro
           columns={columns}
         />
       )}
-      {isChoosing && config.status !== "loading" && (
-        <InstallDiskDialog
-          stored={config.value}
-          id={id}
-          offered={offered}
-          onClose={() => setChoosing(false)}
-        />
+      {isChoosing && (
+        <Dialog title="Choose install disk" onClose={close}>
+          <Load of={choice} what="the install disk">
+            {([[stored]]) => (
+              <InstallDiskForm stored={stored} id={id} offered={offered} onClose={close} />
+            )}
+          </Load>
+        </Dialog>
       )}
     </Card>
   );
@@ -96,7 +101,7 @@ export function MachineDisks({ machine: { metadata: { id }, spec } }: MachinePro
 
 const BY_SELECTOR = "selector";
 
-function InstallDiskDialog(
+function InstallDiskForm(
   { id, offered, onClose, ...props }: {
     id: string;
     stored: Resource<typeof MachineInstallDiskConfig> | undefined;
@@ -131,30 +136,28 @@ function InstallDiskDialog(
       : { steps: [], problems: ["The install disk is already selected automatically."] };
   };
   return (
-    <Dialog title="Choose install disk" onClose={onClose}>
-      <Form
-        needs="Operator"
-        onSubmit={() => propose({ title: "Set the install disk", plan, onDone: onClose })}
-      >
-        <Select
-          label="Disk"
-          value={disk}
-          onChange={setDisk}
-          options={[{ value: "", label: "Select automatically" }, ...offered, {
-            value: BY_SELECTOR,
-            label: "By a selector…",
-          }]}
+    <Form
+      needs="Operator"
+      onSubmit={() => propose({ title: "Set the install disk", plan, onDone: onClose })}
+    >
+      <Select
+        label="Disk"
+        value={disk}
+        onChange={setDisk}
+        options={[{ value: "", label: "Select automatically" }, ...offered, {
+          value: BY_SELECTOR,
+          label: "By a selector…",
+        }]}
+      />
+      {disk === BY_SELECTOR && (
+        <TextField
+          label="Selector"
+          required
+          value={diskSelector}
+          onChange={setSelector}
+          placeholder='disk.transport == "nvme"'
         />
-        {disk === BY_SELECTOR && (
-          <TextField
-            label="Selector"
-            required
-            value={diskSelector}
-            onChange={setSelector}
-            placeholder='disk.transport == "nvme"'
-          />
-        )}
-      </Form>
-    </Dialog>
+      )}
+    </Form>
   );
 }
