@@ -34,15 +34,17 @@ export function adviseOnMedia(wanted: string): string {
  * Boot media from that version on can read them.
  */
 export function whyCannotInstall(
-  { metadata, spec }: Resource<typeof MachineStatus>,
+  status: Resource<typeof MachineStatus>,
   wanted: string,
   contract = wanted,
 ): string | undefined {
+  const { metadata, spec } = status;
   const minor = talosMinor(spec.talosVersion);
-  if (talosMinor(contract) >= 0 && talosMinor(contract) <= minor && minor < talosMinor(wanted)) {
-    return;
-  }
-  if (LABEL_STATIC_MACHINE in metadata.labels || canInstall(spec.talosVersion, wanted)) return;
+  const readsConfig = talosMinor(contract) >= 0 && talosMinor(contract) <= minor &&
+    minor < talosMinor(wanted);
+  const isAble = readsConfig || LABEL_STATIC_MACHINE in metadata.labels ||
+    canInstall(spec.talosVersion, wanted);
+  if (isAble && whyOutOfReach(status, wanted) === undefined) return;
   return `with Talos ${releaseOf(spec.talosVersion)} that cannot install ${releaseOf(wanted)}`;
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
-import { LABEL_MACHINE_REQUEST_SET } from "../../../resources/labels.ts";
+import { LABEL_INSTALLED, LABEL_MACHINE_REQUEST_SET } from "../../../resources/labels.ts";
 import { claimNamed, pickFree } from "../../../resources/templates/free_machines.ts";
 import { chooseVersions } from "./free_machines.ts";
 import { inventoryOf, machineOf } from "./testing.ts";
@@ -84,4 +84,14 @@ Deno.test("pickFree() takes older boot media that can read the cluster's configu
     () => pickFree(INVENTORY, { ...demand, contract: "v1.13" }, new Set()),
     /2 with Talos 1.12 that cannot install 1.13.*boot from media with Talos 1.13/,
   );
+});
+
+Deno.test("pickFree() passes over an installed Talos that is too old to be upgraded", () => {
+  const old = { talosVersion: "v1.10.3" };
+  const inventory = inventoryOf([
+    machineOf("installed", old, { [LABEL_INSTALLED]: "" }),
+    machineOf("media", old),
+  ]);
+  const demand = { count: 1, selector: undefined, talos: "1.13.9", contract: "v1.10", role: "" };
+  deepStrictEqual(pickFree(inventory, demand, new Set()), ["media"]);
 });
