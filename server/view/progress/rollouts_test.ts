@@ -4,6 +4,7 @@ import { Rollout } from "../../../resources/rollout/rollout.ts";
 import {
   MachineRollout_Phase as Phase,
   RolloutChange_Kind as Kind,
+  RolloutSpec_Outcome as Outcome,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
@@ -150,6 +151,7 @@ Deno.test("a rollback names its machine, counts the untouched ones, and needs a 
   });
   const { operation, machines, listActions, patches } = derive([
     ...patching(ROLLED_BACK),
+    ...recordsOf({ spec: { ...SPEC, outcome: Outcome.ROLLED_BACK }, machines: ROLLED_BACK }),
     rollback,
   ]);
   strictEqual(

@@ -254,7 +254,7 @@ uiTest(
       await button(page, "Preview").click();
       match(await runInstead(ui, page, " --dry-run"), /Plan:/);
       strictEqual(members()[0]?.bootId, boot);
-      await preview(page).getByText(/^Save the current etcd data of talos-/).waitFor();
+      await preview(page).getByText(/^1\. Save the current etcd data of talos-/).waitFor();
       await Promise.all([
         ui.until(
           "the restore starts",

@@ -18,8 +18,7 @@ import { both } from "../../core/connection/remote.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { type Action, Menu } from "../../core/parts/button.tsx";
-import { Dialog } from "../../core/parts/dialog.tsx";
-import { Form, Select, TextField } from "../../core/parts/form.tsx";
+import { Select, TextField } from "../../core/parts/form.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Section } from "../../core/parts/page.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
@@ -27,6 +26,7 @@ import { Text } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/propose.ts";
 import { matching } from "../../core/text/matching.ts";
 import { planMember, ROLE_HINTS } from "./role_plans.ts";
+import { FormDialog } from "../../core/preview/form_dialog.tsx";
 
 type Account = Resource<typeof IdentityStatus>;
 type Policy = Resource<typeof AccessPolicy>;
@@ -144,42 +144,39 @@ function MemberDialog(
     onClose(): void;
   },
 ) {
-  const propose = usePropose();
   const [typed, setTyped] = useState("");
   const [role, setRole] = useState<Role>(row?.member ?? "Reader");
   // Mail programs copy an address as "Name <address>".
   const identity = row?.identity ?? identityOf(/<([^<>]*)>\s*$/.exec(typed)?.[1] ?? typed);
   const title = `Role of ${nameOf(identity)} on ${cluster}`;
   return (
-    <Dialog title={row ? title : "Add member"} onClose={onClose}>
-      <Form
-        needs="Admin"
-        disabled={role === row?.member && "Choose another role"}
-        onSubmit={() =>
-          propose({
-            title,
-            plan: (api) => planMember(api, cluster, identity, row?.member, role),
-            onDone: onClose,
-          })}
-      >
-        {!row && (
-          <TextField
-            label="E-mail address or service account"
-            required
-            value={typed}
-            onChange={setTyped}
-            suggestions={names.filter(matching(typed)).slice(0, 50)}
-            hint="A new address gets an account without a role on other clusters."
-          />
-        )}
-        <Select
-          label="Role"
-          value={role}
-          options={MEMBER_ROLES}
-          onChange={(word) => setRole(findRole(word) ?? "Reader")}
-          hint={ROLE_HINTS[role]}
+    <FormDialog
+      title={row ? title : "Add member"}
+      onClose={onClose}
+      needs="Admin"
+      disabled={role === row?.member && "Choose another role"}
+      proposal={() => ({
+        title,
+        plan: (api) => planMember(api, cluster, identity, row?.member, role),
+      })}
+    >
+      {!row && (
+        <TextField
+          label="E-mail address or service account"
+          required
+          value={typed}
+          onChange={setTyped}
+          suggestions={names.filter(matching(typed)).slice(0, 50)}
+          hint="A new address gets an account without a role on other clusters."
         />
-      </Form>
-    </Dialog>
+      )}
+      <Select
+        label="Role"
+        value={role}
+        options={MEMBER_ROLES}
+        onChange={(word) => setRole(findRole(word) ?? "Reader")}
+        hint={ROLE_HINTS[role]}
+      />
+    </FormDialog>
   );
 }

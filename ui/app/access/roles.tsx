@@ -7,13 +7,12 @@ import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { kindOf, nameOf } from "../../../resources/auth/names.ts";
 import type { Api } from "../../core/connection/api.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";
-import { Dialog } from "../../core/parts/dialog.tsx";
-import { Form, Select } from "../../core/parts/form.tsx";
-import { usePropose } from "../../core/preview/propose.ts";
+import { Select } from "../../core/parts/form.tsx";
 import type { Plan } from "../../core/preview/proposal.ts";
 import { call } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { findRoleConflicts } from "./role_plans.ts";
+import { FormDialog } from "../../core/preview/form_dialog.tsx";
 
 /** A description of each assignable role. */
 export const ROLE_DESCRIPTIONS: Readonly<Record<string, string>> = {
@@ -41,7 +40,6 @@ export function RoleField(props: { value: string; onChange(role: string): void }
 export function RoleDialog(
   { identity, held, onClose }: { identity: string; held: string; onClose(): void },
 ) {
-  const propose = usePropose();
   const isOwn = usePermissions().identity === identity;
   const [role, setRole] = useState(held);
   const name = nameOf(identity);
@@ -69,14 +67,14 @@ export function RoleDialog(
     ),
   });
   return (
-    <Dialog title={`Role of ${name}`} onClose={onClose}>
-      <Form
-        needs="Admin"
-        disabled={role === held && "Choose another role"}
-        onSubmit={() => propose({ title: "Change the role", plan, onDone: onClose })}
-      >
-        <RoleField value={role} onChange={setRole} />
-      </Form>
-    </Dialog>
+    <FormDialog
+      title={`Role of ${name}`}
+      onClose={onClose}
+      needs="Admin"
+      disabled={role === held && "Choose another role"}
+      proposal={() => ({ title: "Change the role", plan })}
+    >
+      <RoleField value={role} onChange={setRole} />
+    </FormDialog>
   );
 }

@@ -15,8 +15,7 @@ import type { Api } from "../../core/connection/api.ts";
 import { mapRemote, type Remote } from "../../core/connection/remote.ts";
 import { Badge } from "../../core/parts/badge.tsx";
 import { type Action, Menu } from "../../core/parts/button.tsx";
-import { Dialog } from "../../core/parts/dialog.tsx";
-import { Form, Select, TextField } from "../../core/parts/form.tsx";
+import { Select, TextField } from "../../core/parts/form.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
 import { Text, Time } from "../../core/parts/text.tsx";
@@ -27,6 +26,7 @@ import { ctl } from "../../core/text/safe.ts";
 import { keyPlan, LIFETIMES } from "./key_step.tsx";
 import { RoleDialog, RoleField } from "./roles.tsx";
 import { creationNotes, deletionNotes } from "./named_rules.ts";
+import { FormDialog } from "../../core/preview/form_dialog.tsx";
 
 type Account = Resource<typeof ServiceAccountStatus>;
 
@@ -172,7 +172,6 @@ export function ServiceAccounts({ of }: { of: Remote<readonly Account[]> }) {
 
 /** Creates a key for an existing service account, or a new account with its first key. */
 export function KeyDialog({ account, onClose }: { account?: string; onClose(): void }) {
-  const propose = usePropose();
   const [typed, setTyped] = useState("");
   const [role, setRole] = useState("Reader");
   const [ttl, setTtl] = useState("8760h");
@@ -181,29 +180,26 @@ export function KeyDialog({ account, onClose }: { account?: string; onClose(): v
   const error = !account && name !== "" && !/^[a-z0-9][\w.-]*$/.test(name) &&
     'Use only letters, digits, ".", "_" and "-"';
   return (
-    <Dialog title={title} onClose={onClose}>
-      <Form
-        needs="Admin"
-        disabled={error}
-        onSubmit={() =>
-          propose({
-            title,
-            async plan(api) {
-              if (account) return keyPlan(name, ttl);
-              const plan = keyPlan(name, ttl, role);
-              return { ...plan, notes: [...plan.notes ?? [], ...await creationNotes(api, name)] };
-            },
-            onDone: onClose,
-          })}
-      >
-        {!account && (
-          <>
-            <TextField label="Name" required value={typed} onChange={setTyped} error={error} />
-            <RoleField value={role} onChange={setRole} />
-          </>
-        )}
-        <Select label="Valid for" value={ttl} onChange={setTtl} options={LIFETIMES} />
-      </Form>
-    </Dialog>
+    <FormDialog
+      title={title}
+      onClose={onClose}
+      needs="Admin"
+      disabled={error}
+      proposal={() => ({
+        async plan(api) {
+          if (account) return keyPlan(name, ttl);
+          const plan = keyPlan(name, ttl, role);
+          return { ...plan, notes: [...plan.notes ?? [], ...await creationNotes(api, name)] };
+        },
+      })}
+    >
+      {!account && (
+        <>
+          <TextField label="Name" required value={typed} onChange={setTyped} error={error} />
+          <RoleField value={role} onChange={setRole} />
+        </>
+      )}
+      <Select label="Valid for" value={ttl} onChange={setTtl} options={LIFETIMES} />
+    </FormDialog>
   );
 }

@@ -10,8 +10,7 @@ import { useCall } from "../../core/hooks/call.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { Badge, Notice } from "../../core/parts/badge.tsx";
 import { Menu } from "../../core/parts/button.tsx";
-import { Dialog } from "../../core/parts/dialog.tsx";
-import { Form, Select, TextField } from "../../core/parts/form.tsx";
+import { Select, TextField } from "../../core/parts/form.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
 import { Code, Text, Time } from "../../core/parts/text.tsx";
@@ -23,6 +22,7 @@ import { itemsOf } from "../../core/text/matching.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { LIFETIMES } from "./key_step.tsx";
 import { ROLE_DESCRIPTIONS } from "./roles.tsx";
+import { FormDialog } from "../../core/preview/form_dialog.tsx";
 
 const ROLES = [
   { value: "", label: "The account's role" },
@@ -151,7 +151,6 @@ function creationPlan(request: TokenRequest, unknown: readonly string[]): Plan {
 export function TokenDialog(
   { accounts, onClose }: { accounts: readonly string[]; onClose(): void },
 ) {
-  const propose = usePropose();
   const existing = useResources(Cluster).value?.map(({ metadata }) => metadata.id);
   const [chosen, choose] = useState<string>();
   const [description, setDescription] = useState("");
@@ -163,36 +162,33 @@ export function TokenDialog(
   const unknown = clusters.filter((name) => existing?.includes(name) === false);
   const error = account === "" && "Create a service account first";
   return (
-    <Dialog title="Create token" onClose={onClose}>
-      <Form
-        needs="Admin"
-        disabled={error}
-        onSubmit={() =>
-          propose({
-            title: "Create token",
-            verb: "Create",
-            plan: () => creationPlan(request, unknown),
-            onDone: onClose,
-          })}
-      >
-        <Select
-          label="Service account"
-          value={account}
-          onChange={choose}
-          options={accounts}
-          error={error}
-        />
-        <TextField label="Description" value={description} onChange={setDescription} />
-        <Select label="Highest role" value={role} onChange={setRole} options={ROLES} />
-        <TextField
-          label="Clusters"
-          value={limit}
-          onChange={setLimit}
-          suggestions={existing}
-          hint="Separated by commas. Leave empty for all that the account may use."
-        />
-        <Select label="Valid for" value={ttl} onChange={setTtl} options={LIFETIMES} />
-      </Form>
-    </Dialog>
+    <FormDialog
+      title="Create token"
+      onClose={onClose}
+      needs="Admin"
+      disabled={error}
+      proposal={() => ({
+        verb: "Create",
+        plan: () => creationPlan(request, unknown),
+      })}
+    >
+      <Select
+        label="Service account"
+        value={account}
+        onChange={choose}
+        options={accounts}
+        error={error}
+      />
+      <TextField label="Description" value={description} onChange={setDescription} />
+      <Select label="Highest role" value={role} onChange={setRole} options={ROLES} />
+      <TextField
+        label="Clusters"
+        value={limit}
+        onChange={setLimit}
+        suggestions={existing}
+        hint="Separated by commas. Leave empty for all that the account may use."
+      />
+      <Select label="Valid for" value={ttl} onChange={setTtl} options={LIFETIMES} />
+    </FormDialog>
   );
 }

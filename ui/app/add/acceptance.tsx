@@ -7,13 +7,11 @@
  * @module
  */
 
-import { create } from "@bufbuild/protobuf";
 import { useState } from "react";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { InfraMachineConfigSpec_AcceptanceStatus as Acceptance } from "../../../proto/gen/omni/specs_pb.ts";
 import { LABEL_INFRA_PROVIDER_ID } from "../../../resources/labels.ts";
-import { InfraMachine, InfraMachineConfig } from "../../../resources/provider/infra_machine.ts";
-import type { Api } from "../../core/connection/api.ts";
+import { InfraMachine } from "../../../resources/provider/infra_machine.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import { useFleet } from "../../core/hooks/fleet.ts";
 import { path } from "../../core/hooks/host.ts";
@@ -26,35 +24,8 @@ import { Load } from "../../core/parts/load.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
 import { Link, Time } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/propose.ts";
-import type { Plan } from "../../core/preview/proposal.ts";
-import { creation, update } from "../../core/preview/steps.ts";
-import { ctl } from "../../core/text/safe.ts";
 import { count } from "../../core/text/format.ts";
-
-async function decisionPlan(api: Api, ids: readonly string[], isAccepted: boolean): Promise<Plan> {
-  const acceptanceStatus = isAccepted ? Acceptance.ACCEPTED : Acceptance.REJECTED;
-  const steps = await Promise.all(ids.map(async (id) => {
-    const stored = await api.find(InfraMachineConfig, id);
-    const spec = { ...stored?.spec ?? create(InfraMachineConfig.schema), acceptanceStatus };
-    return stored
-      ? update(InfraMachineConfig, stored, { spec })
-      : creation(InfraMachineConfig, id, { spec });
-  }));
-  const all = { steps, count: ids.length, independent: true } as const;
-  return isAccepted
-    ? {
-      ...all,
-      weight: "dataLoss",
-      name: "wipe",
-      notes: ["The provider wipes all disks of each machine, and then offers it to clusters."],
-      command: ctl("provider", "accept", "--wipe", ...ids),
-    }
-    : {
-      ...all,
-      notes: ["The provider does not manage these machines. They boot from their own disks."],
-      command: ctl("provider", "reject", ...ids),
-    };
-}
+import { decisionPlan } from "./acceptance_plan.ts";
 
 /** Renders the list, or nothing if no machine awaits acceptance. */
 export function AwaitedAcceptance() {

@@ -15,16 +15,15 @@ import { pathOf } from "../../core/hooks/host.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { Badge } from "../../core/parts/badge.tsx";
 import { Card } from "../../core/parts/card.tsx";
-import { Dialog } from "../../core/parts/dialog.tsx";
-import { Form, Select, TextField } from "../../core/parts/form.tsx";
+import { Select, TextField } from "../../core/parts/form.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
 import { Link } from "../../core/parts/text.tsx";
-import { usePropose } from "../../core/preview/propose.ts";
 import type { Plan } from "../../core/preview/proposal.ts";
 import { creation } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { keyPlan, LIFETIMES } from "../access/key_step.tsx";
+import { FormDialog } from "../../core/preview/form_dialog.tsx";
 
 type Provider = Resource<typeof InfraProviderCombinedStatus>;
 
@@ -100,7 +99,6 @@ export function Providers() {
 }
 
 function ProviderDialog({ onClose }: { onClose(): void }) {
-  const propose = usePropose();
   const [typed, setTyped] = useState("");
   const [ttl, setTtl] = useState("8760h");
   const id = typed.trim();
@@ -115,22 +113,22 @@ function ProviderDialog({ onClose }: { onClose(): void }) {
     };
   };
   return (
-    <Dialog title="Add provider" onClose={onClose}>
-      <Form
-        needs="Admin"
-        disabled={error}
-        onSubmit={() => propose({ title: `Add provider ${id}`, plan, onDone: onClose })}
-      >
-        <TextField
-          label="ID"
-          required
-          value={typed}
-          onChange={setTyped}
-          error={error}
-          hint="Must match the ID that the provider is started with."
-        />
-        <Select label="Key valid for" value={ttl} onChange={setTtl} options={LIFETIMES} />
-      </Form>
-    </Dialog>
+    <FormDialog
+      title="Add provider"
+      onClose={onClose}
+      needs="Admin"
+      disabled={error}
+      proposal={() => ({ title: `Add provider ${id}`, plan })}
+    >
+      <TextField
+        label="ID"
+        required
+        value={typed}
+        onChange={setTyped}
+        error={error}
+        hint="Must match the ID that the provider is started with."
+      />
+      <Select label="Key valid for" value={ttl} onChange={setTtl} options={LIFETIMES} />
+    </FormDialog>
   );
 }

@@ -5,17 +5,8 @@
 import { useState } from "react";
 import type { ReasonDefinition } from "../../../lib/base/reason.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
-import {
-  JoinRefusal,
-  MachineReadmission,
-  MachineRevocation,
-  SharedUUID,
-  StrangerRefusal,
-} from "../../../resources/link/admission.ts";
-import { Link as MachineLink } from "../../../resources/link/link.ts";
-import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
+import { JoinRefusal, StrangerRefusal } from "../../../resources/link/admission.ts";
 import { JoinReason } from "../../../resources/reasons/join.ts";
-import type { Api } from "../../core/connection/api.ts";
 import { useHost, useParam } from "../../core/hooks/host.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { Button } from "../../core/parts/button.tsx";
@@ -24,12 +15,10 @@ import { FilterField } from "../../core/parts/form.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Text, Time } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/propose.ts";
-import type { Plan } from "../../core/preview/proposal.ts";
-import { call, creation, put, removal } from "../../core/preview/steps.ts";
 import { matching } from "../../core/text/matching.ts";
-import { ctl } from "../../core/text/safe.ts";
 import { capitalize, count } from "../../core/text/format.ts";
 import { adviceOf } from "../../../resources/reasons/declared_remedies.ts";
+import { readmitAsPlan, readmitPlan, splitPlan } from "./refusal_plans.ts";
 
 type Refusal = Resource<typeof JoinRefusal>;
 
@@ -47,51 +36,6 @@ const FIXED_BY = {
   ],
   split: [JoinReason.DuplicateUUID, ...OTHER_HARDWARE],
 };
-
-async function readmitPlan(api: Api, id: string): Promise<Plan> {
-  const [revocation, link, earlier] = await Promise.all([
-    api.find(MachineRevocation, id),
-    api.find(MachineLink, id),
-    api.find(MachineReadmission, id),
-  ]);
-  return {
-    steps: [
-      ...revocation ? [removal(MachineRevocation, revocation)] : [],
-      // Replace an existing readmission, which would expire sooner.
-      ...earlier ? [removal(MachineReadmission, earlier)] : [],
-      ...link ? [creation(MachineReadmission, id, { spec: {} })] : [],
-    ],
-    notes: link
-      ? [
-        "The next machine that joins with this UUID within an hour is admitted once. If the UUID belongs to a cluster, that machine receives the cluster's secrets.",
-        ...revocation ? ["Reboot the revoked machine first."] : [],
-      ]
-      : ["The machine joins as a new machine on its next attempt."],
-    command: ctl("machine", "readmit", id),
-  };
-}
-
-async function splitPlan(api: Api, id: string): Promise<Plan> {
-  return {
-    steps: [await put(api, SharedUUID, id, { spec: {} })],
-    notes: [
-      "Each additional machine with this UUID is assigned a new UUID on its next join request.",
-    ],
-    command: ctl("machine", "split", id),
-  };
-}
-
-async function readmitAsPlan(api: Api, machine: string): Promise<Plan> {
-  const link = await api.find(MachineLink, machine);
-  const request = { machine, uuid: link?.spec.claimants.at(-1)?.uuid ?? machine };
-  const ask = (dryRun: boolean) =>
-    api.client(MachineOperationService).readmitAs({ ...request, dryRun });
-  return {
-    steps: [call(`Readmit ${machine} as ${request.uuid}`, async () => void await ask(false))],
-    notes: (await ask(true)).effects.map((effect) => `${capitalize(effect)}.`),
-    command: ctl("machine", "readmit", machine, "--as", request.uuid),
-  };
-}
 
 function Refused(
   { refusal: { metadata: { id }, spec: { code, severity, reason, remoteAddress, lastSeen } } }: {

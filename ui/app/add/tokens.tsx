@@ -33,6 +33,7 @@ import { ctl } from "../../core/text/safe.ts";
 import { count, formatNumber } from "../../core/text/format.ts";
 import { LIFETIMES } from "../access/key_step.tsx";
 import { expiryIn, tokenPlan, type TokenStatus } from "./token_plans.ts";
+import { FormDialog } from "../../core/preview/form_dialog.tsx";
 
 const TTLS = [...LIFETIMES, { value: "never", label: "No expiry" }];
 
@@ -147,25 +148,23 @@ export function JoinTokens({ tokens }: { tokens: readonly TokenStatus[] }) {
 function RenewDialog(
   { token: { metadata, spec }, onClose }: { token: TokenStatus; onClose(): void },
 ) {
-  const propose = usePropose();
   const [ttl, setTtl] = useState("720h");
   const title = `Renew: ${spec.name}`;
   return (
-    <Dialog title={title} onClose={onClose}>
-      <Form
-        needs="Operator"
-        onSubmit={() =>
-          propose({ title, plan: tokenPlan(metadata.id, "renew", ttl), onDone: onClose })}
-      >
-        <Select
-          label="Valid for"
-          hint="From now on."
-          value={ttl}
-          onChange={setTtl}
-          options={TTLS}
-        />
-      </Form>
-    </Dialog>
+    <FormDialog
+      title={title}
+      onClose={onClose}
+      needs="Operator"
+      proposal={() => ({ plan: tokenPlan(metadata.id, "renew", ttl) })}
+    >
+      <Select
+        label="Valid for"
+        hint="From now on."
+        value={ttl}
+        onChange={setTtl}
+        options={TTLS}
+      />
+    </FormDialog>
   );
 }
 

@@ -25,8 +25,7 @@ import { useParam } from "../../core/hooks/host.ts";
 import { useExisting, useResources } from "../../core/hooks/resources.ts";
 import { Badge, Notice } from "../../core/parts/badge.tsx";
 import { Card } from "../../core/parts/card.tsx";
-import { Dialog } from "../../core/parts/dialog.tsx";
-import { Form, TextField } from "../../core/parts/form.tsx";
+import { TextField } from "../../core/parts/form.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
 import { Link, Text, Time } from "../../core/parts/text.tsx";
@@ -37,9 +36,11 @@ import { ctl } from "../../core/text/safe.ts";
 import { getCluster } from "./cluster_proposals.ts";
 import { clusterOperatorRole, useClusterView } from "./cluster_view.ts";
 import { formatDurationField, parseDurationField } from "./duration_field.ts";
-import { newRequestId, RestoreDialog } from "./restore.tsx";
+import { RestoreDialog } from "./restore.tsx";
+import { newRequestId } from "./restore_plan.ts";
 import { LastRestore } from "./restore_result.tsx";
 import { describeConflicts, mergeEdits } from "../../core/preview/merge.ts";
+import { FormDialog } from "../../core/preview/form_dialog.tsx";
 
 const TYPES = { named: [Cluster, EtcdBackupStatus, EtcdRecoveryStatus], labelled: [EtcdBackup] };
 
@@ -218,7 +219,6 @@ function Backups({ id, view }: { readonly id: string; readonly view: LiveView })
 function ScheduleDialog(
   { id, interval, onClose }: { id: string; interval: string; onClose: () => void },
 ) {
-  const propose = usePropose();
   const [opened] = useState({ interval });
   const [text, setText] = useState(interval);
   const { ms, error } = parseDurationField(text);
@@ -232,21 +232,20 @@ function ScheduleDialog(
     };
   };
   return (
-    <Dialog title="Schedule backups" onClose={onClose}>
-      <Form
-        submit="Preview"
-        needs={clusterOperatorRole(id)}
-        disabled={error || text === opened.interval && "No changes to apply"}
-        onSubmit={() => propose({ title: `Schedule the backups of ${id}`, plan, onDone: onClose })}
-      >
-        <TextField
-          label="Interval"
-          value={text}
-          onChange={setText}
-          error={error}
-          hint="For example 1h or 24h. Leave empty for the server's default, or for none if it has no default."
-        />
-      </Form>
-    </Dialog>
+    <FormDialog
+      title="Schedule backups"
+      onClose={onClose}
+      needs={clusterOperatorRole(id)}
+      disabled={error || text === opened.interval && "No changes to apply"}
+      proposal={() => ({ title: `Schedule the backups of ${id}`, plan })}
+    >
+      <TextField
+        label="Interval"
+        value={text}
+        onChange={setText}
+        error={error}
+        hint="For example 1h or 24h. Leave empty for the server's default, or for none if it has no default."
+      />
+    </FormDialog>
   );
 }

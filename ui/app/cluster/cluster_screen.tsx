@@ -6,7 +6,6 @@ import { refOf } from "../../../lib/cosi/resource.ts";
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { isProtected } from "../../../resources/cluster/deletion_protection.ts";
-import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { ClusterStatus, OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
@@ -44,13 +43,11 @@ import { ControlPlaneTab } from "./control_plane_tab.tsx";
 import { useClusterDownloads } from "./downloads.ts";
 import {
   activitiesOf,
+  badgeOf,
   formatHealthyCount,
   healthOf,
   listClusterProblems,
   restoreActivities,
-  ROLLING_OUT,
-  withProblem,
-  withStop,
 } from "./health.ts";
 import { MaintenanceTab, usePause } from "./maintenance.tsx";
 import { OverviewTab } from "./overview_tab.tsx";
@@ -89,15 +86,8 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
   const [problem] = problems;
   const operations = useProgress(id).value?.operations ?? [];
   const own = healthOf(status?.spec, activities, members);
-  const isRollingOut = own.tone === "running" &&
-    operations.some(({ kind, phase }) => isRollout(kind) && phase !== "watching");
   const stopped = operations.find(({ obstacle }) => obstacle !== undefined);
-  const health = withStop(
-    withProblem(isRollingOut ? ROLLING_OUT : own, problem),
-    stopped,
-    problems,
-    status?.spec,
-  );
+  const health = badgeOf(own, operations, problems, status?.spec);
   const isLocked = cluster !== undefined && isLockedCluster(cluster);
   const policy = useExisting(RiskPolicy, RISK_POLICY_ID).value;
   const hasProtection = isProtected(cluster?.metadata, policy);

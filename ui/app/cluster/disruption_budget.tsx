@@ -17,13 +17,14 @@ import { Facts } from "../../core/parts/page.tsx";
 import { usePropose } from "../../core/preview/propose.ts";
 import { count, formatList } from "../../core/text/format.ts";
 import { clusterOperatorRole, useClusterView, useMembers } from "./cluster_view.ts";
-import { rebootCancellation, useRollingReboot } from "./rolling_reboot.tsx";
+import { useRollingReboot } from "./rolling_reboot.tsx";
 import { SettingsDialog } from "./setting_forms.tsx";
 import { automaticPresetsOf, ClusterSurvey } from "../../../resources/risk/cluster_survey.ts";
 import {
   ClusterHealthCheckStatus,
   describeCheckStatus,
 } from "../../../resources/kubernetes/health_check_status.ts";
+import { verbProposal } from "./verb_proposals.ts";
 
 const TYPES = {
   named: [Cluster, ClusterDisruptions, ClusterHealthCheckStatus, ClusterSurvey],
@@ -44,7 +45,14 @@ export function DisruptionBudgetCard({ id }: { readonly id: string }) {
   const named = useNamesIn([...down, ...waiting]);
   const rebooting = useMembers(id).value?.filter((row) => row.isRebootRequested) ?? [];
   const needs = clusterOperatorRole(id);
-  const cancel = () => propose(rebootCancellation(id, rebooting));
+  const cancel = () =>
+    propose(
+      verbProposal(
+        `Cancel the reboots of ${id}`,
+        [{ verb: "undo", target: `${id}/reboot` }],
+        "Cancel reboots",
+      ),
+    );
   const actions = [
     { label: "Edit the budget", needs, run: () => setDialog("budget") },
     useRollingReboot(id).action,

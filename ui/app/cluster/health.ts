@@ -13,8 +13,7 @@ import {
   type OngoingTaskSpec,
 } from "../../../proto/gen/omni/specs_pb.ts";
 import { type EtcdRecoveryStatus, isRestoring } from "../../../resources/backup/etcd_recovery.ts";
-import type { MachineRow } from "../../core/fleet/row.ts";
-import type { Tone } from "../../core/parts/badge.tsx";
+import type { MachineRow, MachineState } from "../../core/fleet/row.ts";
 import { count } from "../../core/text/format.ts";
 import { isPlannedDowntime } from "./planned_downtime.ts";
 import type { Operation } from "../../../proto/gen/batuta/progress_pb.ts";
@@ -25,7 +24,7 @@ import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 
 /** The color and text of a status badge. */
 export interface Health {
-  readonly tone: Tone;
+  readonly tone: MachineState;
   readonly word: string;
 }
 
@@ -97,21 +96,24 @@ export function withProblem(
 }
 
 /**
- * A paused rollout gives its state to a cluster without a problem, and a failed one to a cluster
- * whose only problem is that failure. A blocked rollout is only the consequence of a problem.
+ * The badge on a cluster's page. A paused rollout gives its state to a cluster without a problem,
+ * and a failed one to a cluster whose only problem is that failure. A blocked rollout is only the
+ * consequence of a problem.
  */
-export function withStop(
-  health: Health,
-  stopped: Pick<Operation, "kind" | "phase" | "obstacle"> | undefined,
-  problems: readonly Pick<Obstacle, "code">[],
+export function badgeOf(
+  own: ReturnType<typeof healthOf>,
+  operations: readonly Pick<Operation, "kind" | "phase" | "obstacle">[],
+  problems: readonly Pick<Obstacle, "code" | "reason" | "needsPerson">[],
   status: ClusterStatusSpec | undefined,
 ): Health {
-  if (stopped === undefined || !isRollout(stopped.kind)) return health;
-  const { phase, obstacle } = stopped;
+  const rollouts = operations.filter(({ kind, phase }) => isRollout(kind) && phase !== "watching");
+  const isRollingOut = own.tone === "running" && rollouts.length > 0;
+  const health = withProblem(isRollingOut ? ROLLING_OUT : own, problems[0]);
+  const { phase, obstacle } = rollouts.find((each) => each.obstacle) ?? {};
   const isReachable = status?.kubernetesAPIReady && status.machines?.connected !== 0;
   const isCause = (phase === "failed" || phase === "rolled-back") &&
     problems.every(({ code }) => code === obstacle?.code);
-  return isReachable && (isCause || health.tone !== "attention")
+  return phase && isReachable && (isCause || health.tone !== "attention")
     ? { tone: toneOfPhase(phase), word: describePhase(phase) }
     : health;
 }

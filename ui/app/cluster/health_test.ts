@@ -8,11 +8,11 @@ import {
   OngoingTaskSpecSchema,
 } from "../../../proto/gen/omni/specs_pb.ts";
 import type { MachineState } from "../../core/fleet/row.ts";
-import { activitiesOf, healthOf, ROLLING_OUT, withProblem, withStop } from "./health.ts";
+import { activitiesOf, badgeOf, healthOf, ROLLING_OUT } from "./health.ts";
 import { ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
 
 /** The badge of a cluster in which only the running machines are connected. */
-function badgeOf(...states: MachineState[]): string[] {
+function wordsOf(...states: MachineState[]): string[] {
   const [total, healthy] = [states.length, states.filter((state) => state === "running").length];
   const status = create(ClusterStatusSpecSchema, {
     phase: Phase.RUNNING,
@@ -24,15 +24,15 @@ function badgeOf(...states: MachineState[]): string[] {
 }
 
 Deno.test("a planned reboot is no fault of the cluster", () => {
-  deepEqual(badgeOf("running", "changing"), ["changing", "changing"]);
-  deepEqual(badgeOf("changing"), ["changing", "changing"]);
+  deepEqual(wordsOf("running", "changing"), ["changing", "changing"]);
+  deepEqual(wordsOf("changing"), ["changing", "changing"]);
 });
 
 Deno.test("a lost or failed machine is a fault, also during a planned reboot", () => {
-  deepEqual(badgeOf("running", "offline"), ["attention", "not ready"]);
-  deepEqual(badgeOf("running", "changing", "offline"), ["attention", "not ready"]);
-  deepEqual(badgeOf("running", "changing", "attention"), ["attention", "not ready"]);
-  deepEqual(badgeOf("offline"), ["attention", "unreachable"]);
+  deepEqual(wordsOf("running", "offline"), ["attention", "not ready"]);
+  deepEqual(wordsOf("running", "changing", "offline"), ["attention", "not ready"]);
+  deepEqual(wordsOf("running", "changing", "attention"), ["attention", "not ready"]);
+  deepEqual(wordsOf("offline"), ["attention", "unreachable"]);
 });
 
 Deno.test("the Kubernetes API has a minute to answer after a machine has become ready", () => {
@@ -57,8 +57,7 @@ Deno.test("a stopped rollout has one state, unless the cluster has another probl
   const obstacle = create(ObstacleSchema, { code: "Own" });
   const wordOf = (phase: string, codes: string[], of = status) => {
     const problems = codes.map((code) => ({ code, reason: "", needsPerson: true }));
-    const health = withProblem(ROLLING_OUT, problems[0]);
-    return withStop(health, { kind: "config", phase, obstacle }, problems, of).word;
+    return badgeOf(ROLLING_OUT, [{ kind: "config", phase, obstacle }], problems, of).word;
   };
   deepEqual([wordOf("paused", []), wordOf("rolled-back", ["Own"])], ["paused", "rolled back"]);
   deepEqual([

@@ -13,8 +13,7 @@ import { useParam } from "../../core/hooks/host.ts";
 import { useExisting } from "../../core/hooks/resources.ts";
 import { type Action, Button } from "../../core/parts/button.tsx";
 import { Card } from "../../core/parts/card.tsx";
-import { Dialog } from "../../core/parts/dialog.tsx";
-import { Form, TextField } from "../../core/parts/form.tsx";
+import { TextField } from "../../core/parts/form.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Text } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/propose.ts";
@@ -37,6 +36,7 @@ import { findCronProblem, isTimeZone } from "../../../lib/lang/cron.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { useNow } from "../../core/hooks/now.ts";
 import { printTime } from "../../../resources/maintenance/pause.ts";
+import { FormDialog } from "../../core/preview/form_dialog.tsx";
 
 /** Returns the pause action (or "Resume" for a paused cluster) and its dialog. */
 export function usePause(id: string, label: string): { action: Action; dialog: ReactNode } {
@@ -57,7 +57,6 @@ interface DialogProps {
 }
 
 function WindowDialog({ id, onClose }: DialogProps) {
-  const propose = usePropose();
   const [cron, setCron] = useState("0 2 * * sat");
   const [length, setLength] = useState("4h");
   const [timeZone, setTimeZone] = useState(Intl.DateTimeFormat().resolvedOptions().timeZone);
@@ -70,33 +69,32 @@ function WindowDialog({ id, onClose }: DialogProps) {
   const cronProblem = findCronProblem(added.cron);
   const cronError = cronProblem && `The schedule ${cronProblem}`;
   const zoneError = !isTimeZone(added.timeZone) && "Enter a time zone such as Europe/Berlin or UTC";
-  const preview = () => propose({ ...windowAddition(id, added), onDone: onClose });
+  const proposal = () => windowAddition(id, added);
   return (
-    <Dialog title="Add a maintenance window" onClose={onClose}>
-      <Form
-        submit="Preview"
-        needs={clusterOperatorRole(id)}
-        disabled={cronError || error || zoneError}
-        onSubmit={preview}
-      >
-        <TextField
-          label="Opens"
-          required
-          value={cron}
-          onChange={setCron}
-          error={cronError}
-          hint="Cron expression: minute, hour, day of the month, month, day of the week."
-        />
-        <TextField label="Duration" required value={length} onChange={setLength} error={error} />
-        <TextField
-          label="Time zone"
-          value={timeZone}
-          onChange={setTimeZone}
-          error={zoneError}
-          suggestions={Intl.supportedValuesOf("timeZone")}
-        />
-      </Form>
-    </Dialog>
+    <FormDialog
+      title="Add a maintenance window"
+      onClose={onClose}
+      needs={clusterOperatorRole(id)}
+      disabled={cronError || error || zoneError}
+      proposal={proposal}
+    >
+      <TextField
+        label="Opens"
+        required
+        value={cron}
+        onChange={setCron}
+        error={cronError}
+        hint="Cron expression: minute, hour, day of the month, month, day of the week."
+      />
+      <TextField label="Duration" required value={length} onChange={setLength} error={error} />
+      <TextField
+        label="Time zone"
+        value={timeZone}
+        onChange={setTimeZone}
+        error={zoneError}
+        suggestions={Intl.supportedValuesOf("timeZone")}
+      />
+    </FormDialog>
   );
 }
 

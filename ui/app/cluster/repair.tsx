@@ -11,8 +11,7 @@ import { useParam } from "../../core/hooks/host.ts";
 import { useNamesIn } from "../../core/hooks/host_names.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { Card } from "../../core/parts/card.tsx";
-import { Dialog } from "../../core/parts/dialog.tsx";
-import { Checkbox, Form, TextField } from "../../core/parts/form.tsx";
+import { Checkbox, TextField } from "../../core/parts/form.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Facts } from "../../core/parts/page.tsx";
 import { Table } from "../../core/parts/table.tsx";
@@ -22,13 +21,13 @@ import { capitalize } from "../../core/text/format.ts";
 import { clusterOperatorRole, useClusterView } from "./cluster_view.ts";
 import { parseDurationField } from "./duration_field.ts";
 import { repairDisabling, repairEnabling } from "./maintenance_proposals.ts";
+import { FormDialog } from "../../core/preview/form_dialog.tsx";
 
 const TYPES = { named: [ClusterMaintenance, ClusterRepairStatus], labelled: [] };
 
 function RepairDialog(
   { id, onClose, ...props }: { id: string; rule: RepairRule | undefined; onClose(): void },
 ) {
-  const propose = usePropose();
   const [rule] = useState(props.rule);
   const [afterText, setAfter] = useState(rule?.after ?? "10m");
   const [replaceText, setReplace] = useState(rule?.replaceAfter ?? "20m");
@@ -39,42 +38,42 @@ function RepairDialog(
   const words = { after: after?.word ?? "", replaceAfter };
   const changed = { ...words, rebootOnly: !replaces, outsideWindows };
   return (
-    <Dialog title="Auto-repair" onClose={onClose}>
-      <Form
-        needs={clusterOperatorRole(id)}
-        disabled={after?.error || replace?.error}
-        onSubmit={() => propose({ ...repairEnabling(id, rule, changed), onDone: onClose })}
-      >
+    <FormDialog
+      title="Auto-repair"
+      onClose={onClose}
+      needs={clusterOperatorRole(id)}
+      disabled={after?.error || replace?.error}
+      proposal={() => repairEnabling(id, rule, changed)}
+    >
+      <TextField
+        label="Reboot after"
+        required
+        value={afterText}
+        onChange={setAfter}
+        error={after?.error}
+        hint="How long a machine may stay not ready."
+      />
+      <Checkbox
+        label="Replace a machine that the reboot does not fix"
+        value={replaces}
+        onChange={setReplaces}
+        hint="Only in machine sets that use a class."
+      />
+      {replaces && (
         <TextField
-          label="Reboot after"
-          required
-          value={afterText}
-          onChange={setAfter}
-          error={after?.error}
-          hint="How long a machine may stay not ready."
+          label="Replace after"
+          value={replaceText}
+          onChange={setReplace}
+          error={replace?.error}
+          hint="Counted from the reboot. Choose a time well above the machine's boot time."
         />
-        <Checkbox
-          label="Replace a machine that the reboot does not fix"
-          value={replaces}
-          onChange={setReplaces}
-          hint="Only in machine sets that use a class."
-        />
-        {replaces && (
-          <TextField
-            label="Replace after"
-            value={replaceText}
-            onChange={setReplace}
-            error={replace?.error}
-            hint="Counted from the reboot. Choose a time well above the machine's boot time."
-          />
-        )}
-        <Checkbox
-          label="Also repair outside maintenance windows"
-          value={outsideWindows}
-          onChange={setOutside}
-        />
-      </Form>
-    </Dialog>
+      )}
+      <Checkbox
+        label="Also repair outside maintenance windows"
+        value={outsideWindows}
+        onChange={setOutside}
+      />
+    </FormDialog>
   );
 }
 

@@ -6,7 +6,6 @@ import { useState } from "react";
 import { type LiveView, refOf } from "../../../lib/cosi/resource.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
-import { lookUpSet } from "../../../resources/cluster/set_names.ts";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form } from "../../core/parts/form.tsx";
 import { Load } from "../../core/parts/load.tsx";
@@ -72,7 +71,6 @@ function ScaleForm({ cluster, set, onClose, view }: ScaleProps & { readonly view
   const conflicts = merged ? describeConflicts(merged) : [];
   const wanted = { ...draft, ...merged?.value };
   const value = { ...scalingOf(cluster, wanted, before), ...before && { set } };
-  const isTaken = !before && !!lookUpSet([...view(MachineSet).values()], cluster, value.set);
   const preview = () =>
     propose({
       title,
@@ -89,8 +87,7 @@ function ScaleForm({ cluster, set, onClose, view }: ScaleProps & { readonly view
       onSubmit={preview}
       submit="Preview"
       needs={clusterOperatorRole(cluster)}
-      disabled={draft === before && "No changes to apply" ||
-        isTaken && "A machine set has this name"}
+      disabled={draft === before && "No changes to apply"}
     >
       <SetFields draft={draft} onChange={setDraft} before={before} />
     </Form>

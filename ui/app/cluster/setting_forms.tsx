@@ -19,16 +19,15 @@ import {
 } from "../../../resources/cluster/setting_declaration.ts";
 import { useParam } from "../../core/hooks/host.ts";
 import { Card } from "../../core/parts/card.tsx";
-import { Dialog } from "../../core/parts/dialog.tsx";
-import { Form, Select, TextArea, TextField } from "../../core/parts/form.tsx";
+import { Select, TextArea, TextField } from "../../core/parts/form.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Facts } from "../../core/parts/page.tsx";
-import { usePropose } from "../../core/preview/propose.ts";
 import type { Proposal } from "../../core/preview/proposal.ts";
 import { capitalize } from "../../core/text/format.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { planMetadata } from "./cluster_proposals.ts";
 import { clusterOperatorRole, useClusterView } from "./cluster_view.ts";
+import { FormDialog } from "../../core/preview/form_dialog.tsx";
 
 /** The new values of the edited settings. An empty value restores the default. */
 type Edits = ReadonlyMap<PlainSetting, string>;
@@ -80,7 +79,6 @@ interface DialogProps {
 
 /** Edits the settings of one group, and writes only the edited ones. */
 export function SettingsDialog({ title, group, onClose, ...props }: DialogProps) {
-  const propose = usePropose();
   const [cluster] = useState(props.cluster);
   const [typed, setTyped] = useState<Edits>(new Map());
   const edits: Edits = new Map(
@@ -91,25 +89,25 @@ export function SettingsDialog({ title, group, onClose, ...props }: DialogProps)
     return !!value && syntax !== undefined && !syntax[1](value) && `Enter ${syntax[0]}`;
   };
   return (
-    <Dialog title={title} onClose={onClose}>
-      <Form
-        needs={clusterOperatorRole(cluster.id)}
-        disabled={edits.size === 0
-          ? "Change a value first"
-          : [...edits.keys()].map(errorOf).find(Boolean)}
-        onSubmit={() => propose({ ...settingsChange(cluster, title, edits), onDone: onClose })}
-      >
-        {settingsIn(group).filter(isPlainSetting).map((setting) => (
-          <SettingField
-            key={setting.key}
-            setting={setting}
-            value={typed.get(setting) ?? cluster.annotations[setting.key] ?? ""}
-            error={errorOf(setting)}
-            onChange={(text) => setTyped((before) => new Map(before).set(setting, text))}
-          />
-        ))}
-      </Form>
-    </Dialog>
+    <FormDialog
+      title={title}
+      onClose={onClose}
+      needs={clusterOperatorRole(cluster.id)}
+      disabled={edits.size === 0
+        ? "Change a value first"
+        : [...edits.keys()].map(errorOf).find(Boolean)}
+      proposal={() => settingsChange(cluster, title, edits)}
+    >
+      {settingsIn(group).filter(isPlainSetting).map((setting) => (
+        <SettingField
+          key={setting.key}
+          setting={setting}
+          value={typed.get(setting) ?? cluster.annotations[setting.key] ?? ""}
+          error={errorOf(setting)}
+          onChange={(text) => setTyped((before) => new Map(before).set(setting, text))}
+        />
+      ))}
+    </FormDialog>
   );
 }
 

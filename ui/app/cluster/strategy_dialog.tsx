@@ -7,12 +7,11 @@ import type { Resource } from "../../../lib/cosi/resource.ts";
 import { MachineSetSpec_UpdateStrategy as Strategy } from "../../../proto/gen/omni/specs_pb.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { Dialog } from "../../core/parts/dialog.tsx";
-import { Form, NumberField, Select } from "../../core/parts/form.tsx";
+import { NumberField, Select } from "../../core/parts/form.tsx";
 import { HelpLink } from "../../core/parts/help_link.tsx";
-import { usePropose } from "../../core/preview/propose.ts";
 import { update } from "../../core/preview/steps.ts";
 import { clusterOperatorRole } from "./cluster_view.ts";
+import { FormDialog } from "../../core/preview/form_dialog.tsx";
 
 type Spec = Resource<typeof MachineSet>["spec"];
 
@@ -72,7 +71,6 @@ function LimitFields({ label, noun, unlimited, value, onChange }: LimitProps) {
 
 /** Edits the strategies of a worker set. Control planes always change one at a time. */
 export function StrategyDialog(props: { set: Resource<typeof MachineSet>; onClose(): void }) {
-  const propose = usePropose();
   // The version that the edit started from, so that the preview detects a concurrent change.
   const [set] = useState(props.set);
   const { id, labels } = set.metadata;
@@ -82,40 +80,38 @@ export function StrategyDialog(props: { set: Resource<typeof MachineSet>; onClos
     value: limits[kind],
     onChange: (value: number | undefined) => setLimits({ ...limits, [kind]: value }),
   });
-  const preview = () =>
-    propose({
-      title: `Change the update strategy of ${id}`,
-      plan: () => ({
-        steps: [update(MachineSet, set, { spec: specOf(set.spec, before, limits) })],
-      }),
-      onDone: props.onClose,
-    });
+  const proposal = () => ({
+    title: `Change the update strategy of ${id}`,
+    plan: () => ({
+      steps: [update(MachineSet, set, { spec: specOf(set.spec, before, limits) })],
+    }),
+  });
   return (
-    <Dialog title={`Update strategy of ${id}`} onClose={props.onClose}>
-      <Form
-        onSubmit={preview}
-        needs={clusterOperatorRole(labels[LABEL_CLUSTER] ?? "")}
-        disabled={KINDS.every((kind) => limits[kind] === before[kind]) && "No changes to apply"}
-      >
-        <LimitFields
-          label="Configuration changes"
-          noun="Changes"
-          unlimited="One canary, then all at once"
-          {...bind("update")}
-        />
-        <LimitFields label="Talos upgrades" noun="Upgrades" {...bind("upgrade")} />
-        <LimitFields
-          label="Scaling down"
-          noun="Removals"
-          unlimited="All at once"
-          {...bind("delete")}
-        />
-        <p className="muted">
-          A changed or upgraded machine must pass the{" "}
-          <HelpLink to="reference/rollout-rules#the-health-gate">health gate</HelpLink>{" "}
-          before the next one starts.
-        </p>
-      </Form>
-    </Dialog>
+    <FormDialog
+      title={`Update strategy of ${id}`}
+      onClose={props.onClose}
+      proposal={proposal}
+      needs={clusterOperatorRole(labels[LABEL_CLUSTER] ?? "")}
+      disabled={KINDS.every((kind) => limits[kind] === before[kind]) && "No changes to apply"}
+    >
+      <LimitFields
+        label="Configuration changes"
+        noun="Changes"
+        unlimited="One canary, then all at once"
+        {...bind("update")}
+      />
+      <LimitFields label="Talos upgrades" noun="Upgrades" {...bind("upgrade")} />
+      <LimitFields
+        label="Scaling down"
+        noun="Removals"
+        unlimited="All at once"
+        {...bind("delete")}
+      />
+      <p className="muted">
+        A changed or upgraded machine must pass the{" "}
+        <HelpLink to="reference/rollout-rules#the-health-gate">health gate</HelpLink>{" "}
+        before the next one starts.
+      </p>
+    </FormDialog>
   );
 }

@@ -17,13 +17,13 @@ import { useCall } from "../../core/hooks/call.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { Button } from "../../core/parts/button.tsx";
 import { Card } from "../../core/parts/card.tsx";
-import { Dialog } from "../../core/parts/dialog.tsx";
-import { Form, Select, TextField } from "../../core/parts/form.tsx";
+import { Select, TextField } from "../../core/parts/form.tsx";
 import { Text, Time } from "../../core/parts/text.tsx";
 import { withOwners } from "../../core/preview/owners.ts";
 import { usePropose } from "../../core/preview/propose.ts";
 import { call } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
+import { FormDialog } from "../../core/preview/form_dialog.tsx";
 
 /** The initial values of the dialog. */
 export interface SilenceScope {
@@ -119,7 +119,6 @@ function Silence({ silence }: { silence: NotificationSilenceSpec }) {
 export function SilenceDialog(
   { scope, targets, onClose }: { scope: SilenceScope; targets: readonly string[]; onClose(): void },
 ) {
-  const propose = usePropose();
   const clusters = useResources(Cluster).value?.map(({ metadata }) => metadata.id) ?? [];
   const [values, setValues] = useState({
     cluster: "",
@@ -150,21 +149,21 @@ export function SilenceDialog(
     command: ctl("notification", "silence", ...target ? [target] : [], ...options),
   });
   return (
-    <Dialog title="Add silence" onClose={onClose}>
-      <Form
-        needs="Admin"
-        onSubmit={() => propose({ title: "Add silence", verb: "Silence", plan, onDone: onClose })}
-      >
-        <Select label="Cluster" options={any("All clusters", clusters)} {...field("cluster")} />
-        <Select
-          label="Event"
-          options={any("All events", Object.keys(EVENTS))}
-          {...field("event")}
-        />
-        <Select label="Target" options={any("All targets", targets)} {...field("target")} />
-        <Select label="Duration" options={DURATIONS} {...field("duration")} />
-        <TextField label="Comment" placeholder="Replacing the switch" {...field("comment")} />
-      </Form>
-    </Dialog>
+    <FormDialog
+      title="Add silence"
+      onClose={onClose}
+      needs="Admin"
+      proposal={() => ({ verb: "Silence", plan })}
+    >
+      <Select label="Cluster" options={any("All clusters", clusters)} {...field("cluster")} />
+      <Select
+        label="Event"
+        options={any("All events", Object.keys(EVENTS))}
+        {...field("event")}
+      />
+      <Select label="Target" options={any("All targets", targets)} {...field("target")} />
+      <Select label="Duration" options={DURATIONS} {...field("duration")} />
+      <TextField label="Comment" placeholder="Replacing the switch" {...field("comment")} />
+    </FormDialog>
   );
 }

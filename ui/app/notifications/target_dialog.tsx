@@ -12,17 +12,16 @@ import { EVENTS } from "../../../resources/notifications/events.ts";
 import { NotificationTarget } from "../../../resources/notifications/notifications.ts";
 import type { Api } from "../../core/connection/api.ts";
 import { Notice } from "../../core/parts/badge.tsx";
-import { Dialog } from "../../core/parts/dialog.tsx";
-import { Checkbox, Form, Select, TextArea, TextField } from "../../core/parts/form.tsx";
+import { Checkbox, Select, TextArea, TextField } from "../../core/parts/form.tsx";
 import { Code } from "../../core/parts/text.tsx";
 import { describeConflicts, mergeEdits } from "../../core/preview/merge.ts";
 import { withOwners } from "../../core/preview/owners.ts";
-import { usePropose } from "../../core/preview/propose.ts";
 import type { Plan } from "../../core/preview/proposal.ts";
 import { call } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { delayOf } from "./target_card.tsx";
 import { formOf, TYPE_FORMS } from "./target_types.ts";
+import { FormDialog } from "../../core/preview/form_dialog.tsx";
 
 type Values = ReturnType<typeof initialValues>;
 type TextName = Exclude<keyof Values, "events" | "plaintext">;
@@ -115,7 +114,6 @@ async function planEdit(api: Api, target: NotificationTargetInfo, values: Values
 export function TargetDialog(
   { target, onClose }: { target: NotificationTargetInfo | undefined; onClose(): void },
 ) {
-  const propose = usePropose();
   const [values, setValues] = useState(() => initialValues(target ?? {}));
   const update = (changes: Partial<Values>): void =>
     setValues((before) => ({ ...before, ...changes }));
@@ -133,53 +131,53 @@ export function TargetDialog(
       ? planEdit(api, target, values)
       : withOwners(api, planOf(values, false), NotificationTarget);
   return (
-    <Dialog title={title} onClose={onClose}>
-      <Form
-        needs="Admin"
-        disabled={nameError || delayError}
-        onSubmit={() => propose({ title, verb: target ? "Save" : "Add", plan, onDone: onClose })}
-      >
-        {!target && (
-          <div className="notification-fields">
-            <TextField
-              label="Name"
-              required
-              placeholder="on-call"
-              error={nameError}
-              {...field("name")}
-            />
-            <Select label="Type" options={TYPES} {...field("type")} />
-          </div>
-        )}
-        <DestinationFields {...{ values, field, update }} isNew={!target} />
+    <FormDialog
+      title={title}
+      onClose={onClose}
+      needs="Admin"
+      disabled={nameError || delayError}
+      proposal={() => ({ verb: target ? "Save" : "Add", plan })}
+    >
+      {!target && (
         <div className="notification-fields">
-          <Select label="Severity" options={SEVERITIES} {...field("severity")} />
           <TextField
-            label="Cluster labels"
-            placeholder="env=prod"
-            hint="Empty for all clusters."
-            {...field("selector")}
+            label="Name"
+            required
+            placeholder="on-call"
+            error={nameError}
+            {...field("name")}
+          />
+          <Select label="Type" options={TYPES} {...field("type")} />
+        </div>
+      )}
+      <DestinationFields {...{ values, field, update }} isNew={!target} />
+      <div className="notification-fields">
+        <Select label="Severity" options={SEVERITIES} {...field("severity")} />
+        <TextField
+          label="Cluster labels"
+          placeholder="env=prod"
+          hint="Empty for all clusters."
+          {...field("selector")}
+        />
+      </div>
+      <details>
+        <summary>Events, delay and private CA</summary>
+        <div className="stack">
+          <EventChoices values={values} update={update} />
+          <TextField
+            label="Delay"
+            hint="How long a problem must last, or be gone, to be reported."
+            error={delayError}
+            {...field("delay")}
+          />
+          <TextArea
+            label="CA certificates"
+            placeholder="-----BEGIN CERTIFICATE-----"
+            {...field("ca")}
           />
         </div>
-        <details>
-          <summary>Events, delay and private CA</summary>
-          <div className="stack">
-            <EventChoices values={values} update={update} />
-            <TextField
-              label="Delay"
-              hint="How long a problem must last, or be gone, to be reported."
-              error={delayError}
-              {...field("delay")}
-            />
-            <TextArea
-              label="CA certificates"
-              placeholder="-----BEGIN CERTIFICATE-----"
-              {...field("ca")}
-            />
-          </div>
-        </details>
-      </Form>
-    </Dialog>
+      </details>
+    </FormDialog>
   );
 }
 

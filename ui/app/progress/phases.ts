@@ -2,9 +2,9 @@
 
 /** The words and colors of the phases that the server gives to operations, machines and patches. @module */
 
-import type { Tone } from "../../core/parts/badge.tsx";
+import type { MachineState } from "../../core/fleet/row.ts";
 
-const TONES: Readonly<Record<string, Tone>> = {
+const TONES: Readonly<Record<string, MachineState>> = {
   "applied": "running",
   "done": "running",
   "passed": "running",
@@ -26,7 +26,7 @@ const WORDS: Readonly<Record<string, string>> = {
 };
 
 /** The color of a phase, or of a check's result. */
-export function toneOfPhase(phase: string): Tone {
+export function toneOfPhase(phase: string): MachineState {
   return TONES[phase] ?? "offline";
 }
 

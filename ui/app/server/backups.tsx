@@ -21,7 +21,7 @@ import type { Proposal } from "../../core/preview/proposal.ts";
 import { put } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { formatDurationField } from "../cluster/duration_field.ts";
-import { newRequestId } from "../cluster/restore.tsx";
+import { newRequestId } from "../cluster/restore_plan.ts";
 
 type Status = Resource<typeof ServerBackupStatus>;
 

@@ -23,7 +23,7 @@ import {
 import { usePropose } from "../../core/preview/propose.ts";
 import { parseDurationField } from "../cluster/duration_field.ts";
 import { type Bind, useFields } from "../parts/fields.ts";
-import { upgradeStart } from "./upgrade_proposals.tsx";
+import { upgradeStart } from "./upgrade_proposals.ts";
 
 const DEFAULTS = {
   ...{ scope: "all", selector: "", names: "", talos: "", kubernetes: "" },

@@ -21,8 +21,8 @@ import { Text, Time } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/propose.ts";
 import { capitalize, count } from "../../core/text/format.ts";
 import { formatDurationField } from "../cluster/duration_field.ts";
-import { clusterSkip, upgradeControl, upgradeRevert } from "./upgrade_proposals.tsx";
-import { labelOf, toneOf, type Upgrade, useControlRole } from "./upgrade_state.ts";
+import { clusterSkip, type Upgrade, upgradeControl, upgradeRevert } from "./upgrade_proposals.ts";
+import { labelOf, toneOf, useControlRole } from "./upgrade_state.ts";
 import { ClusterList, membersOf, WaveSteps } from "./waves.tsx";
 
 const { ClusterNeedsDecision, StagedUpgradeNeedsApproval } = StagedUpgradeReason;

@@ -16,12 +16,7 @@ import { useWatch } from "../../core/hooks/call.ts";
 import { type RequiredRole, usePermissions } from "../../core/hooks/permissions.ts";
 import type { Tone } from "../../core/parts/badge.tsx";
 import type { StepState } from "../progress/step_mark.tsx";
-
-/** A staged upgrade and its name. */
-export interface Upgrade {
-  readonly name: string;
-  readonly spec: StagedUpgradeSpec;
-}
+import type { Upgrade } from "./upgrade_proposals.ts";
 
 /** Newest first. */
 export function useUpgrades(): Remote<Upgrade[]> {

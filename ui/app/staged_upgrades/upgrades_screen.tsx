@@ -16,7 +16,8 @@ import { Time } from "../../core/parts/text.tsx";
 import { NamedList } from "../parts/named_list.tsx";
 import { UpgradeDialog } from "./upgrade_dialog.tsx";
 import { UpgradePage } from "./upgrade_page.tsx";
-import { labelOf, toneOf, type Upgrade, useUpgrades } from "./upgrade_state.ts";
+import { labelOf, toneOf, useUpgrades } from "./upgrade_state.ts";
+import type { Upgrade } from "./upgrade_proposals.ts";
 
 const COLUMNS: readonly Column<Upgrade>[] = [
   { title: "Name", cell: ({ name }) => name, sort: ({ name }) => name },

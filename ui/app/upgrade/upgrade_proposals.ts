@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Upgrade actions for the preview dialog: start, roll back, retry, and skip a machine. @module */
+/** The preview of an upgrade, and its pre-checks. @module */
 
 import { wordsOf } from "../../../lib/base/words.ts";
 import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
@@ -9,7 +9,6 @@ import type { Api } from "../../core/connection/api.ts";
 import { operationPlan } from "../../core/preview/operation.ts";
 import type { Proposal } from "../../core/preview/proposal.ts";
 import { ctl } from "../../core/text/safe.ts";
-import { verbProposal } from "../cluster/verb_proposals.ts";
 
 /** The operation that `ctl cluster upgrade` runs with the same options. */
 export function upgradeProposal(
@@ -34,15 +33,4 @@ export function preChecks(api: Api, id: string, newVersion: string) {
   return api.client(ManagementService).kubernetesUpgradePreChecks({ newVersion }, {
     metadata: { context: id },
   });
-}
-
-/** Skips or resumes a worker by locking or unlocking it. Upgrades skip locked workers. */
-export function skipProposal(
-  { id, name }: { readonly id: string; readonly name: string },
-  isSkipped: boolean,
-): Proposal {
-  return verbProposal(`${isSkipped ? "Skip" : "Resume"} ${name}`, [{
-    verb: isSkipped ? "skip" : "resume",
-    target: id,
-  }]);
 }

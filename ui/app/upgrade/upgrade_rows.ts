@@ -1,10 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/**
- * Builds the rows of the upgrade table: control planes first, with the state of each machine.
- *
- * @module
- */
+/** The rows of the plan of an upgrade. The server describes the progress of one that runs. @module */
 
 import type { LiveView, Resource } from "../../../lib/cosi/resource.ts";
 import { MachineUpgradeSpec_Standing as UpgradePhase } from "../../../proto/gen/batuta/upgrade_pb.ts";
@@ -12,17 +8,17 @@ import type { ClusterSpec } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { type PlannedMachine, planUpgrade } from "../../../resources/cluster/upgrade_summary.ts";
-import { KubernetesRollout, machinesOfStep } from "../../../resources/kubernetes/upgrade.ts";
+import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import { ANNOTATION_MACHINE_LOCKED } from "../../../resources/labels.ts";
-import { describeUpgrade, isPending } from "../../../resources/machine/machine_upgrade.ts";
+import { isPending } from "../../../resources/machine/machine_upgrade.ts";
 import type { Tone } from "../../core/parts/badge.tsx";
 import { count } from "../../core/text/format.ts";
 import type { Health } from "../cluster/health.ts";
 
 /** One machine and its part in an upgrade. */
 export interface UpgradeRow extends PlannedMachine, Health {
-  /** The machine's current step, or its planned steps. */
+  /** The machine's planned steps. */
   readonly text: string;
 }
 
@@ -39,9 +35,6 @@ export function upgradeRows(
       node,
     ) => [node.nodename, node.kubeletVersion.replace(/^v/, "")]),
   );
-  const isWritten = wanted.talosVersion === cluster.spec.talosVersion &&
-    wanted.kubernetesVersion === cluster.spec.kubernetesVersion;
-  const inStep = new Set(machinesOfStep(rollout?.step));
   return planUpgrade(view, id, wanted).map((planned) => {
     const { metadata, spec } = planned.machine;
     const kubelet = kubelets.get(planned.name) ?? rollout?.version ??
@@ -57,24 +50,10 @@ export function upgradeRows(
       word,
       text,
     });
-    const progress = describeUpgrade(spec);
-    if (isLocked && spec.standing !== UpgradePhase.UPGRADING) {
-      return row("offline", "skipped", "locked: not upgraded");
-    }
-    if (isWritten && (spec.failure || spec.error)) return row("attention", "stopped", progress);
-    if (spec.standing === UpgradePhase.UPGRADING) return row("changing", "upgrading", progress);
+    if (isLocked) return row("offline", "skipped", "locked: not upgraded");
     if (spec.standing === UpgradePhase.NEW) return row("changing", "installing");
-    const hasFinishedSharedStep = inStep.size > 1 && !isBehind;
-    if (rollout && inStep.has(metadata.id) && !hasFinishedSharedStep) {
-      return rollout.error
-        ? row("attention", "stopped", rollout.error)
-        : row("changing", "upgrading", rollout.activity);
-    }
     if (!isBehind && !isPending(spec, wanted.talosVersion)) return row("running", "up to date", "");
-    if (spec.standing === UpgradePhase.AWAY) return row("offline", "offline");
-    return isWritten
-      ? row("free", "waiting", progress || planned.treatment)
-      : row("free", "planned");
+    return spec.standing === UpgradePhase.AWAY ? row("offline", "offline") : row("free", "planned");
   });
 }
 

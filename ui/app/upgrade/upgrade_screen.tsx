@@ -50,8 +50,9 @@ import { isSettled, useProgress } from "../cluster/progress_hook.ts";
 import { BootstrapManifests } from "../cluster/workloads_tab.tsx";
 import { ClusterProgress } from "../progress/cluster_progress.tsx";
 import { Gates } from "./gates.tsx";
-import { skipProposal, upgradeProposal } from "./upgrade_proposals.ts";
+import { upgradeProposal } from "./upgrade_proposals.ts";
 import { summarizeRows, type UpgradeRow, upgradeRows } from "./upgrade_rows.ts";
+import { planSkips } from "../../core/operations/skip_plan.ts";
 
 const TYPES = {
   named: [TalosUpgradeStatus, KubernetesUpgradeStatus, KubernetesRollout, KubernetesStatus],
@@ -235,12 +236,17 @@ function SkipButton({ cluster, view, machine }: {
   const propose = usePropose();
   const isLocked = ANNOTATION_MACHINE_LOCKED in
     (view(MachineSetNode).get(machine.id)?.metadata.annotations ?? {});
+  const label = isLocked ? "Resume" : "Skip";
   return (
     <Button
-      label={isLocked ? "Resume" : "Skip"}
+      label={label}
       kind="quiet"
       needs={clusterOperatorRole(cluster)}
-      run={() => propose(skipProposal(machine, !isLocked))}
+      run={() =>
+        propose({
+          title: `${label} ${machine.name}`,
+          plan: (api) => planSkips(api, label, [machine]),
+        })}
     />
   );
 }

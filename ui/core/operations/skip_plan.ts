@@ -12,7 +12,7 @@ import type { Plan } from "../preview/proposal.ts";
 export async function planSkips(
   api: Api,
   label: "Skip" | "Resume",
-  rows: readonly MachineRow[],
+  rows: readonly Pick<MachineRow, "id" | "name">[],
 ): Promise<Plan> {
   const [plans, refused]: [Plan[], string[]] = [[], []];
   for (const row of rows) {

@@ -19,7 +19,13 @@ import type { Plan } from "./proposal.ts";
 export type ServerOperation = NonNullable<MessageInitShape<typeof RunRequestSchema>["operation"]>;
 
 /** The codes with which the server refuses an operation before it has a plan. */
-const REFUSALS = ["failedPrecondition", "invalidArgument", "notFound"];
+const REFUSALS = ["failedPrecondition", "invalidArgument", "notFound", "alreadyExists"];
+
+/** The plan for a dry run that the server has refused. Throws any other error again. */
+export function refusedPlan(error: unknown): Plan {
+  if (!REFUSALS.includes(codeOf(error) ?? "")) throw error;
+  return { steps: [], problems: [formatError(error)] };
+}
 
 /** The server's plan, with one step that applies exactly that plan. */
 export async function operationPlan(
@@ -28,11 +34,8 @@ export async function operationPlan(
   operation: ServerOperation,
 ): Promise<Plan> {
   const client = api.client(ChangeSetService);
-  const reply = await client.run({ operation, dryRun: true }).catch((error) => {
-    if (!REFUSALS.includes(codeOf(error) ?? "")) throw error;
-    return formatError(error);
-  });
-  if (typeof reply === "string") return { steps: [], problems: [reply] };
+  const reply = await client.run({ operation, dryRun: true }).catch(refusedPlan);
+  if ("steps" in reply) return reply;
   const { preview, resources = [], hostnames = {}, fingerprint = "" } = reply.plan ?? {};
   const changed = resources.filter(({ outcome }) => outcome !== "unchanged");
   // The server scales a set that exists, which a user who adds one does not expect.

@@ -3,7 +3,6 @@
 /** Actions on staged upgrades for the preview dialog: start, revert, and the controls. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import {
   type CreateStagedUpgradeReply,
@@ -24,19 +23,20 @@ import {
 } from "../../../resources/staged_upgrades/summary.ts";
 import { hasEnded } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import type { Api } from "../../core/connection/api.ts";
-import { Diff } from "../../core/parts/diff.tsx";
-import { Text } from "../../core/parts/text.tsx";
-import { MessageList } from "../../core/preview/preview_view.tsx";
 import type { Plan, Proposal } from "../../core/preview/proposal.ts";
 import { call } from "../../core/preview/steps.ts";
 import { count, formatList } from "../../core/text/format.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { formatDurationField } from "../cluster/duration_field.ts";
-import type { Upgrade } from "./upgrade_state.ts";
+import { refusedPlan } from "../../core/preview/operation.ts";
 
-/** The errors of a dry run that the user can correct in the form. */
-const REFUSALS = ["invalidArgument", "failedPrecondition", "notFound", "alreadyExists"];
 const STEPS_FINISH = "A change that has started still reaches all machines of its cluster.";
+
+/** A staged upgrade and its name. */
+export interface Upgrade {
+  readonly name: string;
+  readonly spec: StagedUpgradeSpec;
+}
 
 /** The arguments of Create. */
 interface Start {
@@ -70,45 +70,27 @@ function commandOf({ name, settings }: Start): string {
   return ctl("fleet", "upgrade", ...words, ...settings.allManifests ? ["--all-manifests"] : []);
 }
 
-function Waves({ spec: { waves, clusters, settings } }: { spec: StagedUpgradeSpec }) {
-  const describe = (cluster: StagedCluster): string =>
-    `${cluster.name}: ${describePlan(cluster, settings)}`;
-  return (
-    <>
-      {waves.map(({ name }, index) => (
-        <div key={index} className="stack tight">
-          <strong>
-            Wave {index + 1}: <Text value={name} />
-          </strong>
-          <MessageList of={clusters.filter(({ wave }) => wave === index).map(describe)} />
-        </div>
-      ))}
-    </>
-  );
-}
-
 function effectsOf(spec: StagedUpgradeSpec, reply: CreateStagedUpgradeReply): Omit<Plan, "steps"> {
   const planned = clustersIn(spec, State.PENDING);
   const reboots = spec.settings?.change
     ? reply.reboots
     : planned.some(({ steps, talosVersion }) => steps.at(-1)?.talosVersion !== talosVersion);
-  const risks = reply.risks.map(({ cluster, message, verdict }) =>
-    `${cluster}: ${message}.` +
+  const risks = reply.risks.map(({ id, cluster, message, advice, verdict }) =>
+    `Risk ${id}: ${message}; ${advice}.` +
     (verdict === RiskVerdict.UNACKNOWLEDGED
-      ? " The cluster waits at its turn until you acknowledge this risk."
+      ? ` Cluster ${cluster} waits at its turn until you acknowledge this risk.`
       : "")
   );
-  const detail = (
-    <>
-      {reply.diff !== "" && <Diff unified={reply.diff} label="Configuration diff" />}
-      <Waves spec={spec} />
-    </>
+  const waves = planned.map((cluster) =>
+    `Wave ${cluster.wave + 1} (${spec.waves[cluster.wave]?.name}), ${cluster.name}: ${
+      describePlan(cluster, spec.settings)
+    }`
   );
   return {
     skipped: clustersIn(spec, State.SKIPPED).map(({ name, message }) => `${name}: ${message}`),
-    notes: [templateWarningOf(spec) ?? [], risks, reply.warnings].flat(),
+    notes: [templateWarningOf(spec) ?? [], risks, reply.warnings, waves].flat(),
     count: planned.length,
-    ...planned.length > 0 && { weight: reboots ? "reboot" : "restart", detail },
+    ...planned.length > 0 && { weight: reboots ? "reboot" : "restart" },
   };
 }
 
@@ -131,7 +113,7 @@ export function upgradeStart(given: Start, onDone: (name: string) => void): Prop
     const { upgrade: { name = "", spec } = {}, fingerprint } = reply;
     if (spec === undefined) return { steps: [] };
     if (reply.isRepeated) {
-      return { steps: [], problems: [`Staged upgrade ${name} has this change already.`], command };
+      return { steps: [], problems: [`Staged upgrade ${name} has this change already.`] };
     }
     const start = async (): Promise<void> => {
       const { upgrade } = await client.create({ ...request, fingerprint });
@@ -139,18 +121,14 @@ export function upgradeStart(given: Start, onDone: (name: string) => void): Prop
     };
     const text = [aborts && `Abort ${aborts}`, spec.waves.length > 0 && describeStart(spec)]
       .filter(Boolean).join(". ");
-    const steps = text === "" ? [] : [call(text, start)];
-    return { ...effectsOf(spec, reply), steps, basis: [fingerprint], command };
+    const steps = text === "" ? [] : [{ text, parts: [{ text, diff: reply.diff }], run: start }];
+    return { ...effectsOf(spec, reply), steps, basis: [fingerprint] };
   };
   const { reverts } = request.settings.change ?? {};
   return {
     title: reverts ? `Undo staged upgrade ${reverts}` : "Start a staged upgrade",
     verb: reverts ? "Undo" : "Start",
-    plan: (api) =>
-      plan(api).catch((error) => {
-        if (!REFUSALS.includes(codeOf(error) ?? "")) throw error;
-        return { steps: [], problems: [formatError(error)], command };
-      }),
+    plan: async (api) => ({ ...await plan(api).catch(refusedPlan), command }),
     onDone: () => onDone(created),
   };
 }
