@@ -3,205 +3,44 @@
 // A preview of the web interface has every effect, risk and refusal that `ctl --dry-run` prints.
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { withHostNames } from "../../../resources/machine/host_names.ts";
-import {
-  caRotation,
-  clusterDeletion,
-  clusterLock,
-  clusterProtection,
-} from "../../../ui/app/cluster/cluster_proposals.ts";
-import { windowAddition, windowOpening } from "../../../ui/app/cluster/maintenance_proposals.ts";
-import { pauseProposal, verbProposal } from "../../../ui/app/cluster/verb_proposals.ts";
-import { patchDeletion } from "../../../ui/app/configuration/patch_proposals.ts";
-import { EMPTY_DRAFT } from "../../../ui/app/new_cluster/cluster_draft.ts";
-import { clusterCreation } from "../../../ui/app/new_cluster/creation_proposal.ts";
-import { skipProposal, upgradeProposal } from "../../../ui/app/upgrade/upgrade_proposals.ts";
-import type { Api } from "../../../ui/core/connection/api.ts";
-import type { MachineRow } from "../../../ui/core/fleet/row.ts";
-import { type Choices, planCalls, type Verb } from "../../../ui/core/operations/call_plan.ts";
-import { planJoin, planLabels, planRemoval } from "../../../ui/core/operations/write_plans.ts";
-import { operationPlan, type ServerOperation } from "../../../ui/core/preview/operation.ts";
-import type { Plan, Proposal } from "../../../ui/core/preview/proposal.ts";
-import { creation, isWrite, removal, titleOf } from "../../../ui/core/preview/steps.ts";
-import { planSkips } from "../../../ui/core/operations/skip_plan.ts";
-import { NEXT } from "../rollouts/operations.ts";
+import { creation, isWrite, titleOf } from "../../../ui/core/preview/steps.ts";
 import { Disks } from "../world/disks.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { IN_CLUSTER } from "../world/user.ts";
 import { confirm, previewOf, readRows, sentencesOf } from "./page.ts";
 import { readableOf } from "../../../ui/core/preview/documents.ts";
 import { unacknowledgedOf } from "../../../resources/risk/risk.ts";
+import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { ctlCommand } from "../../../cli/ctl/command.ts";
+import { STAGES } from "./page_later_operations.ts";
+import { type Comparison, OPERATIONS, type Rows, SUBNET } from "./page_operations.ts";
 
-type Rows = (name: string) => MachineRow;
-type Planner = (api: Api, row: Rows) => Plan | Promise<Plan>;
+/** The commands with `--dry-run` that no table has, by the reason. */
+const NOT_COMPARED = {
+  "the page lacks them": [
+    ...["defragment", "release", "adopt", "readopt", "export", "move"].map((verb) =>
+      `cluster ${verb}`
+    ),
+    ...["set", "move", "install", "upgrade", "revoke", "reset-token"].map((verb) =>
+      `machine ${verb}`
+    ),
+    ...["cordon", "uncordon", "power-cycle"].map((verb) => `provider ${verb}`),
+    ...["template delete", "backup restore", "site apply", "address update-images"],
+  ],
+  "the page plans the same writes as in other rows": ["apply", "edit", "template sync"],
+  "the simulated server lacks their services": [
+    ...["cluster manifests", "machine restart-service", "source create", "source sync"],
+  ],
+};
 
-const SUBNET = "cluster: {network: {serviceSubnets: [10.97.0.0/16]}}";
-const WINDOW = { cron: "@daily", duration: "1h", timeZone: "" };
-
-const calls = (verb: Verb, name: string, choices: Choices = {}): Planner => (api, row) =>
-  planCalls(api, verb, [row(name)], choices);
-const proposed = ({ plan }: Proposal): Planner => (api) => plan(api);
-const run = (of: (row: Rows) => ServerOperation): Planner => (api, row) =>
-  operationPlan(api, "", of(row));
-
-async function getWorkers(api: Api) {
-  const set = await api.find(MachineSet, "one-workers");
-  ok(set);
-  return set;
+function listDryRuns({ commands }: CommandUnknownOpts): string[] {
+  return commands.flatMap((command) => [
+    ...command.options.some(({ long }) => long === "--dry-run") ? [command.name()] : [],
+    ...listDryRuns(command).map((name) => `${command.name()} ${name}`),
+  ]);
 }
-
-const join = (name: string): Planner => async (api, row) =>
-  planJoin(api, [row(name)], await getWorkers(api));
-
-const create = (name: string): Planner => (api, row) =>
-  clusterCreation(
-    {
-      ...EMPTY_DRAFT,
-      cluster: { kind: "Cluster", name: "two" },
-      sets: [{ kind: "ControlPlane", machines: [row(name).id] }],
-    },
-    { talos: "1.13.0", kubernetes: "1.34.1", minor: 13 },
-  ).plan(api);
-const CREATE = "cluster create two --talos 1.13.0 --kubernetes 1.34.1 --control-planes";
-
-/** The command, the page's way to do the same, and a part of what both must say. */
-const OPERATIONS: readonly (readonly [string, Planner, RegExp])[] = [
-  ["cluster scale one --add ceph", join("ceph"), /overwrites \/dev\/sdb.*\(ceph\)/],
-  ["cluster scale one --add debian", join("debian"), /unacknowledged.*debian/],
-  [
-    "cluster scale one --add newer",
-    join("newer"),
-    /downgraded from Talos 1.14.1 to 1.13.0. \(newer\)/,
-  ],
-  [
-    "cluster scale one --add far-newer",
-    join("far-newer"),
-    /cannot install the cluster's Talos 1.13.0/,
-  ],
-  [`${CREATE} newer`, create("newer"), /downgraded from Talos 1.14.1 to 1.13.0. \(newer\)/],
-  [`${CREATE} far-newer`, create("far-newer"), /cannot install the cluster's Talos 1.13.0/],
-  [
-    "cluster scale one --remove worker-1",
-    run((row) => ({ case: "scale", value: { cluster: "one", remove: [row("worker-1").id] } })),
-    /wipes 1 machine.*\(worker-1\)/,
-  ],
-  [
-    "cluster scale one --workers 1",
-    run(() => ({ case: "scale", value: { cluster: "one", workers: 1 } })),
-    /wipes 2 machines.*\(worker-\d, worker-\d\)/,
-  ],
-  [
-    "delete machineset one-workers",
-    async (api) => ({ steps: [removal(MachineSet, await getWorkers(api))] }),
-    /Wipes 3 machines.*worker-2/,
-  ],
-  ["cluster delete one", proposed(clusterDeletion(["one"])), /Wipes 3 machines.*cp-2/],
-  [
-    `cluster upgrade one --talos ${NEXT.talos}`,
-    proposed(upgradeProposal("", "one", { talos: NEXT.talos })),
-    /reboots into Talos 1.13.10.*cp-1/,
-  ],
-  [
-    `cluster upgrade one --kubernetes ${NEXT.kubernetes}`,
-    proposed(upgradeProposal("", "one", { kubernetes: NEXT.kubernetes })),
-    /Restarts Kubernetes.*worker-1/,
-  ],
-  [
-    "cluster rotate one talos-ca",
-    proposed(caRotation("one", "Talos")),
-    /Rotates the Talos CA.*cp-1/,
-  ],
-  ["cluster lock one", proposed(clusterLock("one", true)), /No changes are applied/],
-  [
-    "cluster set one --deletion-protection on",
-    proposed(clusterProtection("one", true)),
-    /No client/,
-  ],
-  [
-    "cluster window create one --cron @daily --for 1h",
-    proposed(windowAddition("one", WINDOW)),
-    /will wait|can start/,
-  ],
-  ["cluster window open one", proposed(windowOpening("one")), /can start/],
-  ["rollout pause one", proposed(pauseProposal("pause", ["one"])), /Pauses cluster one/],
-  ["rollout pause --all", proposed(pauseProposal("pause", "all")), /Pauses all clusters/],
-  ["rollout resume one", proposed(pauseProposal("resume", ["one"])), /one/],
-  [
-    "rollout skip worker-1",
-    (api, row) => skipProposal(row("worker-1"), true).plan(api),
-    /worker-1/,
-  ],
-  [
-    "rollout skip worker-2",
-    (api, row) => planSkips(api, "Skip", [row("worker-2")]),
-    /go on without worker-2/,
-  ],
-  [
-    "rollout skip cp-1",
-    (api, row) => planSkips(api, "Skip", [row("cp-1")]),
-    /without a control plane/,
-  ],
-  [
-    "rollout undo one",
-    proposed(verbProposal("", [{ verb: "undo", target: "one" }])),
-    /Reconfigures.*worker-1/,
-  ],
-  [
-    "patch create subnet --cluster one --file FILE",
-    () => ({
-      steps: [creation(ConfigPatch, "500-subnet", { labels: IN_CLUSTER, spec: { data: SUBNET } })],
-    }),
-    /unacknowledged.*cp-1/,
-  ],
-  [
-    "patch delete tuning",
-    proposed(patchDeletion("tuning")),
-    /Reconfigures.*worker-1/,
-  ],
-  [
-    "machine label ceph rack=a",
-    (api, row) => planLabels(api, [row("ceph")], { rack: "a" }, []),
-    /select by label/,
-  ],
-  ["machine delete worker-1", (api, row) => planRemoval(api, [row("worker-1")]), /cluster/],
-  ["machine reboot worker-1", calls("Reboot", "worker-1"), /is drained and reboots/],
-  ["machine reboot worker-3", calls("Reboot", "worker-3"), /it stays drained/],
-  ["machine reboot cp-1 --force", calls("Reboot", "cp-1", { force: true }), /keeps its quorum/],
-  ["machine shutdown cp-1", calls("Shut down", "cp-1"), /keeps its quorum/],
-  ["machine cordon worker-1", calls("Cordon", "worker-1"), /no new pods/],
-  ["machine uncordon worker-3", calls("Uncordon", "worker-3"), /pods/],
-  ["machine drain worker-1", calls("Drain", "worker-1"), /evicted/],
-  [
-    "machine out-of-service worker-1 --reason fan --power-off",
-    calls("Take out of service", "worker-1", { reason: "fan", powerOff: true }),
-    /powered off/,
-  ],
-  [
-    "machine return-to-service worker-1",
-    calls("Return to service", "worker-1"),
-    /not out of service/,
-  ],
-  ["machine power-on worker-1", calls("Power on", "worker-1"), /provider/],
-  [
-    "machine replace worker-1 --with newer",
-    (api, row) => planCalls(api, "Replace", [row("worker-1")], { successor: row("newer").id }),
-    /newer is downgraded from Talos 1.14.1/,
-  ],
-  [
-    "machine replace worker-1 --with far-newer",
-    (api, row) => planCalls(api, "Replace", [row("worker-1")], { successor: row("far-newer").id }),
-    /cannot install the cluster's Talos/,
-  ],
-  ["machine wipe worker-1", calls("Remove from cluster", "worker-1"), /loses its configuration/],
-  [
-    "machine wipe ceph --disk /dev/sda",
-    calls("Wipe disks", "ceph", { disks: ["/dev/sda"] }),
-    /sda/,
-  ],
-  ["machine release worker-1", calls("Release", "worker-1"), /worker-1/],
-];
 
 async function prepare(fixture: Fixture): Promise<void> {
   const names = ["ceph", "debian", "newer", "far-newer"];
@@ -227,10 +66,13 @@ async function prepare(fixture: Fixture): Promise<void> {
 function linesOf(output: string): string[] {
   // The command sums a replacement up before the server's sentences.
   const sections = output.replace(/.*Installs the replacement.*\n/, "").replace(
+    /\. Its cluster waits .*/g,
+    "",
+  ).replace(
     /^(?:Resources|Machine configurations):\n(?: .*\n)*/gm,
     "",
   );
-  return [...sections.matchAll(/^(?: {2}|Warning: )(?:\[[^\]]+\] )?(\S.*)/gm)].map((
+  return [...sections.matchAll(/^(?: {2}|Warning: |Risk )(?:\[[^\]]+\] )?(\S.*)/gm)].map((
     [, line = ""],
   ) => line);
 }
@@ -252,8 +94,10 @@ Deno.test("the page previews what the CLI's dry run prints", async (t) => {
   using cleanup = new DisposableStack();
   const file = cleanup.adopt(Deno.makeTempFileSync(), Deno.removeSync);
   Deno.writeTextFileSync(file, SUBNET);
-  for (const [line, plan, expected] of OPERATIONS) {
-    await t.step(line, async () => {
+  const compared: string[] = [];
+  const compare = ([line, plan, expected]: Comparison) =>
+    t.step(line, async () => {
+      compared.push(`${line} `);
       const args = [...line.replace("FILE", file).split(" "), "--dry-run"];
       const { outcome, output } = await fixture.runQuietly(args);
       const preview = await previewOf(fixture, { plan: (api) => plan(api, row) });
@@ -267,7 +111,7 @@ Deno.test("the page previews what the CLI's dry run prints", async (t) => {
       );
       const said = sentencesOf(fixture, preview).map(named);
       const both = `${printed}\nThe page says:\n${said.join("\n")}`;
-      match(said.join("\n"), expected, both);
+      match([...said, ...requested].join("\n"), expected, both);
       const isStopped =
         preview.problems.length + unacknowledgedOf(preview).length + skipped.length > 0;
       strictEqual(isStopped, outcome === "failed", both);
@@ -278,5 +122,12 @@ Deno.test("the page previews what the CLI's dry run prints", async (t) => {
       );
       deepStrictEqual(missing, [], `The page lacks:\n${missing.join("\n")}\nof:\n${both}`);
     });
+  for (const comparison of OPERATIONS) await compare(comparison);
+  for (const stage of STAGES) {
+    for (const comparison of await stage(fixture)) await compare(comparison);
   }
+  const others = listDryRuns(ctlCommand(undefined)).filter((name) =>
+    !compared.some((line) => line.startsWith(`${name} `))
+  );
+  deepStrictEqual(others.sort(), Object.values(NOT_COMPARED).flat().sort());
 });

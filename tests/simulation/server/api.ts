@@ -44,6 +44,7 @@ import { bootIdService, machineAccess } from "./machine_access.ts";
 import type { Network } from "./network.ts";
 import { withRecording } from "../../../server/changes/history/recording.ts";
 import { createPreviewService } from "../../../server/view/preview/service.ts";
+import { createSecretService } from "../../../server/services/secrets/service.ts";
 
 /** What clients can call. */
 export interface Api {
@@ -105,6 +106,7 @@ export function createApi(network: Network, ports: Ports, mayFail: () => void): 
       changeSetService,
       createPreviewService({ ...parts, ...sources }, changeSets.preview),
       operations,
+      createSecretService({ ...parts, changeSets }),
       bootIdService(network),
       ...createCliServices({ ...parts, ...own, changes, changeSets, signal }),
     ],
