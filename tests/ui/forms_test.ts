@@ -9,15 +9,18 @@
  * @module
  */
 
-import { deepStrictEqual, ok } from "node:assert/strict";
+import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import type { Page } from "playwright-core";
 import { retryOnConflict } from "../../lib/base/retry.ts";
-import { peekResource, replaceResource } from "../../lib/cosi/typed.ts";
+import { peekResource, putResource, replaceResource } from "../../lib/cosi/typed.ts";
 import { assertAccessible } from "./browser.ts";
-import { button, confirmPreview, preview } from "./clusters/page_actions.ts";
+import { button, confirmPreview, preview, region } from "./clusters/page_actions.ts";
 import { type EditedForm, type Field, listForms } from "./edited_forms.ts";
 import { type Ui, uiTest } from "./harness.ts";
-import { go } from "./setup/page_actions.ts";
+import { fill, go } from "./setup/page_actions.ts";
+import { inspect } from "./controls/fixture.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { TALOS_VERSION } from "../support/server_process.ts";
 
 const MAX_PREVIEWS = 20;
 
@@ -64,6 +67,36 @@ async function editForm(ui: Ui, page: Page, form: EditedForm): Promise<void> {
   deepStrictEqual(read(ui, form).content, withField(withField(before, form.other), form.own));
 }
 
+async function editSettings(ui: Ui, page: Page): Promise<void> {
+  const spec = {
+    talosVersion: TALOS_VERSION,
+    kubernetesVersion: "1.34.1",
+    backupConfiguration: { enabled: true, interval: { seconds: 21_600n } },
+  };
+  await putResource(ui.state, Cluster, { id: "plain", spec });
+  await go(page, "/clusters/plain");
+  const figure = page.getByRole("link", { name: /^Last backup/ });
+  strictEqual(await figure.getByText(/^Every/).innerText(), "Every 6h");
+  await go(page, "/clusters/plain?tab=maintenance");
+  const edit = async (action: string, values: Record<string, string>) => {
+    await button(page, action).click();
+    await fill(page, values);
+    await inspect(page, action.replaceAll(" ", "-"));
+    await button(page, "Preview").click();
+    await confirmPreview(page);
+    return { ...peekResource(ui.state, Cluster, "plain")?.metadata.annotations };
+  };
+  deepStrictEqual(await edit("Edit the budget", { "Health checks": "longhorn" }), {
+    "batuta.altlinux.org/health-checks": "longhorn",
+  });
+  deepStrictEqual(await edit("Edit the budget", { "Health checks": "" }), {});
+  deepStrictEqual(await edit("Edit images", { "Kernel arguments": "console=ttyS0" }), {
+    "batuta.altlinux.org/kernel-args": "console=ttyS0",
+  });
+  await region(page, "Other settings").getByText("console=ttyS0").scrollIntoViewIfNeeded();
+  await inspect(page, "other-settings");
+}
+
 uiTest("a form writes only the field that was edited", { machines: 1 }, async (ui, t) => {
   await using cleanup = new AsyncDisposableStack();
   const forms = await listForms(ui, cleanup);
@@ -72,4 +105,5 @@ uiTest("a form writes only the field that was edited", { machines: 1 }, async (u
     // A failure may leave a dialog open.
     if (!await t.step(name, () => editForm(ui, page, form))) await page.goto("/ui/");
   }
+  await t.step("settings are shown as typed, set and reset", () => editSettings(ui, page));
 });

@@ -214,6 +214,8 @@ export async function startUi(options: UiOptions = {}): Promise<Ui> {
         baseURL: url,
         viewport: { width, height },
         colorScheme: theme,
+        // Without a GPU, a pulsing step mark is drawn 60 times a second.
+        reducedMotion: "reduce",
         ignoreHTTPSErrors: true,
         permissions: ["clipboard-read", "clipboard-write"],
       });

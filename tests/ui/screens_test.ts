@@ -6,15 +6,13 @@
 // BATUTA_SCREENS=fleet,add selects pages.
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { fromBinary, toJsonString } from "@bufbuild/protobuf";
-import type { Page, Request } from "playwright-core";
-import { SubscribeRequestSchema } from "../../proto/gen/batuta/view_pb.ts";
-import { framed, WEB } from "../../lib/rpc/grpc/testing_web.ts";
+import type { Page } from "playwright-core";
 import { ROOT } from "../../scripts/tree.ts";
 import { untilInventoried } from "../support/emulated_cluster.ts";
 import { assertAccessible } from "./browser.ts";
 import { runCluster, uiTest } from "./harness.ts";
 import { addressOf, loadingParts, type Screen, SCREENS, untilLoaded } from "./screens.ts";
+import { failReads, wordsOf } from "./failed_reads.ts";
 
 const CHOSEN = SCREENS.filter(({ name }) =>
   Deno.env.get("BATUTA_SCREENS")?.split(",").includes(name) ?? true
@@ -50,14 +48,6 @@ async function go(page: Page, address: string): Promise<void> {
   await push(address);
 }
 
-function wordsOf(request: Request): string {
-  const message = request.postDataBuffer()?.subarray(5);
-  if (message === undefined || !request.url().endsWith("/Subscribe")) {
-    return request.url() + message;
-  }
-  return toJsonString(SubscribeRequestSchema, fromBinary(SubscribeRequestSchema, message));
-}
-
 /** Makes the screen's data source slow, then fail, then succeed. Other requests are unaffected. */
 async function loadWithFailure(page: Page, screen: Screen, address: string): Promise<void> {
   const { source } = screen;
@@ -67,14 +57,7 @@ async function loadWithFailure(page: Page, screen: Screen, address: string): Pro
     request.method() === "POST" && wordsOf(request).includes(source)
   );
   let isFixed = false;
-  await page.route(/\.\w+\/[A-Z]\w+$/, async (route) => {
-    if (isFixed || !wordsOf(route.request()).includes(source)) {
-      return await route.continue();
-    }
-    await slow.promise;
-    const body = framed(`grpc-status: 13\r\ngrpc-message: ${REASON}\r\n`).fill(0x80, 0, 1);
-    await route.fulfill({ headers: WEB, body });
-  });
+  await failReads(page, source, REASON, () => slow.promise.then(() => !isFixed));
   await Promise.all([asked, page.goto(address)]);
   await loadingParts(page).first().waitFor({ state: "attached" });
   slow.resolve();

@@ -3,13 +3,19 @@
 /** Runs the previews of the web interface against the simulated server, without a browser. @module */
 
 import { fromBinary } from "@bufbuild/protobuf";
+import { ok } from "node:assert/strict";
 import { nextTick } from "../../../lib/base/tick.ts";
 import {
   type ClusterProgress,
   ClusterProgressSchema,
+  type Operation,
 } from "../../../proto/gen/batuta/progress_pb.ts";
-import { ViewService } from "../../../proto/gen/batuta/view_pb.ts";
+import { type Obstacle, ViewService } from "../../../proto/gen/batuta/view_pb.ts";
 import { withHostNames } from "../../../resources/machine/host_names.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { onlyCauses } from "../../../resources/reasons/problem_text.ts";
+import { badgeOf, healthOf, listClusterProblems } from "../../../ui/app/cluster/health.ts";
+import { proposalOfOffer } from "../../../ui/app/progress/action_proposals.ts";
 import { type Api, createApi } from "../../../ui/core/connection/api.ts";
 import { beginFleet, type MachineRow } from "../../../ui/core/fleet/row.ts";
 import { describePreview } from "../../../ui/core/preview/action_text.ts";
@@ -93,4 +99,49 @@ export function readProgress(fixture: Fixture): Promise<ClusterProgress> {
     }
     throw new Error("The server has sent no progress");
   });
+}
+
+/** The lines under "Action required" on the Fleet page. */
+export function readProblems(fixture: Fixture): Promise<Obstacle[]> {
+  return onPage(fixture, async (api) => {
+    const what = { case: "problems", value: true } as const;
+    for await (const { content } of api.client(ViewService).watch({ what })) {
+      if (content.case === "explanation") return onlyCauses(content.value.obstacles);
+    }
+    throw new Error("The server has sent no problems");
+  });
+}
+
+/** The word beside the title of the cluster's page. */
+export async function readBadge(fixture: Fixture): Promise<string> {
+  const status = fixture.site.list(ClusterStatus)[0]?.spec;
+  const members = (await readRows(fixture)).filter(({ cluster }) => cluster === CLUSTER);
+  const own = healthOf(status, [], members, fixture.world.nowMs);
+  const problems = listClusterProblems(await readProblems(fixture), CLUSTER);
+  return badgeOf(own, (await readProgress(fixture)).operations, problems, status).word;
+}
+
+/** Waits for the card with this headline. */
+export async function untilCard(fixture: Fixture, expected: RegExp): Promise<Operation> {
+  let headlines = "";
+  for (let turn = 0; turn < 600; turn++) {
+    const { operations } = await readProgress(fixture);
+    const card = operations.find(({ headline }) => expected.test(headline));
+    if (card) return card;
+    headlines = operations.map(({ headline }) => headline).join("; ");
+    await fixture.site.step();
+  }
+  throw new Error(`No card says ${expected}, but: ${headlines}`);
+}
+
+/** The preview that a button of a card opens. */
+export async function previewButton(
+  fixture: Fixture,
+  { actions }: Operation,
+  label: string,
+): Promise<PreviewResult> {
+  const offer = actions.find((each) => each.label === label);
+  const proposal = offer && proposalOfOffer(CLUSTER, offer, await readRows(fixture));
+  ok(proposal, `"${label}" is among ${actions.map((each) => each.label)}`);
+  return await previewOf(fixture, proposal);
 }

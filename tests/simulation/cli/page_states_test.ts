@@ -4,7 +4,6 @@
 
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { draftOf, newMetadata } from "../../../lib/cosi/typed.ts";
-import type { Operation } from "../../../proto/gen/batuta/progress_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
@@ -12,7 +11,6 @@ import { MachineInstallDiskConfig } from "../../../resources/machine/installatio
 import { unacknowledgedOf } from "../../../resources/risk/risk.ts";
 import { verbProposal } from "../../../ui/app/cluster/verb_proposals.ts";
 import { patchSwitch } from "../../../ui/app/configuration/patch_proposals.ts";
-import { proposalOfOffer } from "../../../ui/app/progress/action_proposals.ts";
 import { reasonOf, statusWordOf } from "../../../ui/core/fleet/row.ts";
 import { planJoin } from "../../../ui/core/operations/write_plans.ts";
 import { creation, update } from "../../../ui/core/preview/steps.ts";
@@ -20,7 +18,15 @@ import { NEXT } from "../rollouts/operations.ts";
 import { type Content, Disks } from "../world/disks.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { labelsOf } from "../world/world.ts";
-import { confirm, previewOf, readProgress, readRows, sentencesOf } from "./page.ts";
+import {
+  confirm,
+  previewButton,
+  previewOf,
+  readProgress,
+  readRows,
+  sentencesOf,
+  untilCard,
+} from "./page.ts";
 
 const GOOD = 'machine: {sysctls: {a: "1"}}';
 const BAD = "machine: {kubelet: {extraArgs: {no-such-flag: x}}}";
@@ -34,25 +40,6 @@ function scenario(name: string, run: (fixture: Fixture) => Promise<void>): void 
     await fixture.wait(0.5);
     await run(fixture);
   });
-}
-
-async function untilCard(fixture: Fixture, expected: RegExp): Promise<Operation> {
-  let headlines = "";
-  for (let turn = 0; turn < 300; turn++) {
-    const { operations } = await readProgress(fixture);
-    const card = operations.find(({ headline }) => expected.test(headline));
-    if (card) return card;
-    headlines = operations.map(({ headline }) => headline).join("; ");
-    await fixture.site.step();
-  }
-  throw new Error(`No card says ${expected}, but: ${headlines}`);
-}
-
-function previewButton(fixture: Fixture, { actions }: Operation, label: string) {
-  const offer = actions.find((each) => each.label === label);
-  const proposal = offer && proposalOfOffer("one", offer, []);
-  ok(proposal, `"${label}" is among ${actions.map((each) => each.label)}`);
-  return previewOf(fixture, proposal);
 }
 
 function previewEdit(fixture: Fixture, data: string) {

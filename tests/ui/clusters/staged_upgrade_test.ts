@@ -70,7 +70,7 @@ uiTest("a staged upgrade is run in the browser", { machines: 2 }, async (ui, t) 
     await form.getByLabel("Waves").fill("env & env in (staging, qa)");
     await form.getByLabel("Waves").press("Enter");
     await preview(page).getByText("Upgrade 2 clusters to Talos 1.13.9, in 2 waves").waitFor();
-    await preview(page).getByText(/^stage: .*Talos 1.13.9/).getByText(MARKUP).waitFor();
+    await preview(page).getByText(/^Wave 1 .*stage: .*Talos 1.13.9/).getByText(MARKUP).waitFor();
     await assertAccessible(page);
     match(await runInstead(ui, page, " --dry-run"), /1 \(canary\) +stage /);
     await confirmPreview(page, "Start");
@@ -117,5 +117,40 @@ uiTest("a staged upgrade is run in the browser", { machines: 2 }, async (ui, t) 
     await page.getByRole("row", { name: /^upgrade-1 completed/ }).waitFor();
     await assertAccessible(page);
     deepStrictEqual(versions(), ["v1.13.9", "v1.12.11"]);
+  });
+
+  await t.step("a staged patch is started, approved and undone", async () => {
+    const patched = () =>
+      ui.fleet.machines.map(({ config }) => config?.includes("example.org/tier"));
+    await setPaused(ui, "main", false);
+    await page.goto("/ui/upgrades?dialog=new");
+    await form.getByRole("combobox", { name: "Roll out" }).selectOption("A config patch");
+    await form.getByLabel("Patch name").fill("tier");
+    await form.getByLabel("Talos patch").fill(
+      "machine:\n  nodeLabels:\n    example.org/tier: general\n",
+    );
+    await form.locator('datalist option[value="stage"]').waitFor({ state: "attached" });
+    await form.getByLabel("Waves").fill("env=staging");
+    await form.getByLabel("Soak time").fill("0");
+    await form.getByRole("combobox", { name: "Wait for approval" }).selectOption(
+      "After the canary",
+    );
+    await assertAccessible(page);
+    await button(form, "Preview").click();
+    await preview(page).getByText("Roll the patch tier out to 2 clusters, in 2 waves").waitFor();
+    await preview(page).getByText(/^Wave 1 .*stage: patch tier \(1 machine/).waitFor();
+    await confirmPreview(page, "Start");
+
+    await region(page, "Progress").getByText("Wave 2 needs an approval").waitFor();
+    deepStrictEqual(patched(), [true, false]);
+    await assertAccessible(page);
+    await act("Approve");
+    await untilPhase("completed");
+    deepStrictEqual(patched(), [true, true]);
+
+    await act("Undo");
+    await page.getByRole("heading", { name: /^revert-/ }).waitFor();
+    await untilPhase("completed");
+    deepStrictEqual(patched(), [false, false]);
   });
 });

@@ -19,11 +19,6 @@ uiTest("a cluster is upgraded in the browser", { machines: 2, cluster: true }, a
   const row = (name: RegExp) => page.getByRole("row", { name });
   const talos = region(page, "Upgrading Talos to 1.13.9");
   const blocker = talos.getByRole("list", { name: "Blocker" });
-  const untilFailed = async () => {
-    await button(blocker, "Resume this rollout").waitFor();
-    await talos.getByRole("listitem").getByText("Health check failed").first().waitFor();
-    await blocker.getByText(/has failed on .*; 1 other machine has the change/).waitFor();
-  };
   const versions = () => ui.fleet.machines.map((one) => one.view().version);
   const selectVersion = (name: string, version: string) =>
     page.getByRole("combobox", { name }).selectOption(version);
@@ -44,36 +39,20 @@ uiTest("a cluster is upgraded in the browser", { machines: 2, cluster: true }, a
     await region(page, "Health gates").getByText("the cluster is paused").waitFor();
     await talos.getByText("0 of 2 machines upgraded").waitFor();
     await blocker.getByText("the cluster is paused").first().waitFor();
-    await act("Undo", "Undo");
-    await page.getByText("is at Talos 1.12.11").waitFor();
-    await region(page, "Machines").waitFor();
-    await act("Resume");
-    deepStrictEqual(versions(), ["v1.12.11", "v1.12.11"]);
-  });
-
-  await t.step("a failed worker stops the upgrade, is skipped, and is retried", async () => {
-    worker.quirks.badImages = { "v1.13.9": "boot" };
-    await selectVersion("Talos", "1.13.9");
-    await act("Preview", "Start");
-    await untilFailed();
-    await page.getByRole("region", { name: /^Last log lines of/ }).waitFor();
     await assertAccessible(page);
     await act("Skip");
-    await page.getByText("is at Talos 1.13.9").waitFor();
-    deepStrictEqual(versions(), ["v1.13.9", "v1.12.11"]);
-    await button(page.getByRole("row"), "Resume").click();
-    await confirmPreview(page);
-    await untilFailed();
     await act("Reboot anyway");
     deepStrictEqual(
       peekResource(ui.state, Cluster, "one")?.metadata.annotations[SETTINGS.rebootAnyway.key],
       "1.13.9",
     );
-    worker.quirks.badImages = {};
-    await act("Resume this rollout");
-    await page.getByText("2 of 2 machines up to date").waitFor();
-    await talos.waitFor({ state: "detached" });
-    deepStrictEqual(versions(), ["v1.13.9", "v1.13.9"]);
+    await button(talos.getByRole("list", { name: "Progress of each machine" }), "Resume").click();
+    await confirmPreview(page);
+    await act("Undo", "Undo");
+    await page.getByText("is at Talos 1.12.11").waitFor();
+    await region(page, "Machines").waitFor();
+    await act("Resume");
+    deepStrictEqual(versions(), ["v1.12.11", "v1.12.11"]);
   });
 
   await t.step("Kubernetes is upgraded after its pre-checks, then its manifests", async () => {

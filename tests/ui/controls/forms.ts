@@ -20,8 +20,8 @@ async function succeed(ui: Ui, line: string): Promise<string> {
 
 /** Drains a worker, powers it off and returns it. */
 export async function outOfServiceSteps({ ui, page, cluster, t }: Fixture): Promise<void> {
-  const [plane, worker, other] = ui.fleet.machines;
-  ok(plane && worker && other);
+  const [, worker] = ui.fleet.machines;
+  ok(worker);
   const cordoned = () => cluster.nodes.list().filter((node) => node.unschedulable).length;
   const badge = (word: string) => page.locator(".page-title").getByText(word, { exact: true });
   await t.step("a machine is taken out of service and powered off, which is no fault", async () => {
@@ -47,16 +47,8 @@ export async function outOfServiceSteps({ ui, page, cluster, t }: Fixture): Prom
     await badge("running").waitFor();
     await page.getByText("2 of 3 machines healthy · 1 out of service").waitFor();
     await inspect(page, "out-of-service-cluster");
-    const list = await succeed(ui, "machine list");
-    match(list, /out of service: new <b>fan/);
-    match(await succeed(ui, "cluster list"), /^one +running +true\* +3 +2 /m);
-    const clusters = JSON.parse(await succeed(ui, "cluster list -o json"));
-    deepStrictEqual(clusters.find(({ name }: { name: string }) => name === "one").problems, []);
   });
-  await t.step("it keeps the budget, and returns once it is ready", async () => {
-    const [code, waits] = await ui.ctl("machine", "drain", other.uuid, "--timeout", "5s");
-    deepStrictEqual([code, cordoned()], [1, 1], waits);
-    await succeed(ui, `machine uncordon ${other.uuid}`);
+  await t.step("it returns once it is ready", async () => {
     await go(page, `/machines/${worker.uuid}`);
     await button(page, "Return to service").click();
     await preview(page).getByText("power it on manually").waitFor();
@@ -65,18 +57,6 @@ export async function outOfServiceSteps({ ui, page, cluster, t }: Fixture): Prom
     worker.powerOn();
     await badge("ready").waitFor();
     await ui.until("it is uncordoned", () => cordoned() === 0);
-  });
-  await t.step("the CLI does the same, but not to the only control plane", async () => {
-    const flags = ["--reason", "disk", "--power-off"];
-    match(
-      (await ui.ctl("machine", "out-of-service", plane.uuid, ...flags))[1],
-      /only control plane/,
-    );
-    await succeed(ui, `machine out-of-service ${other.uuid} ${flags.join(" ")}`);
-    await ui.until("it is off", () => other.view().stage === "off");
-    other.powerOn();
-    match(await succeed(ui, `machine return-to-service ${other.uuid}`), /is in service/);
-    deepStrictEqual([cordoned(), other.view().stage], [0, "running"]);
   });
   await t.step("the cluster's events and the machine's timeline tell all that", async () => {
     const timeline = page.getByRole("list", { name: "Timeline" });

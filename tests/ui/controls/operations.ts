@@ -7,7 +7,7 @@ import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
-import { button, confirmPreview, preview, region, untilReady } from "../clusters/page_actions.ts";
+import { button, confirmPreview, preview, region } from "../clusters/page_actions.ts";
 import { fill, go } from "../setup/page_actions.ts";
 import { type Fixture, inspect, setPause } from "./fixture.ts";
 
@@ -46,7 +46,7 @@ export async function tokenSteps({ ui, page, t }: Fixture): Promise<void> {
   });
 }
 
-/** Sets the disruption budget, and reboots the workers within it. */
+/** Sets the disruption budget, and requests and cancels a rolling reboot. */
 export async function disruptionSteps({ ui, page, t }: Fixture): Promise<void> {
   const card = region(page, "Disruption budget");
   const setBudget = async (values: Record<string, string>) => {
@@ -93,20 +93,6 @@ export async function disruptionSteps({ ui, page, t }: Fixture): Promise<void> {
     await ui.until("the requests are withdrawn", () => requests() === 0);
     await setPause(ui, false);
     deepStrictEqual(boots(), before);
-  });
-  await t.step("the workers reboot one after another", async () => {
-    let mostDown = 0;
-    using watches = new DisposableStack();
-    const countDown = () =>
-      ui.fleet.machines.filter((each) => each.view().stage !== "running").length;
-    for (const machine of ui.fleet.machines) {
-      watches.defer(machine.onChange(() => mostDown = Math.max(mostDown, countDown())));
-    }
-    await requestReboot();
-    await ui.until("the reboots are over", () => requests() === 0);
-    await untilReady(ui, 3);
-    deepStrictEqual(boots().map((id, at) => id !== before[at]), [false, true, true]);
-    strictEqual(mostDown, 1);
   });
   await t.step("empty fields restore the default budget", async () => {
     await button(card, "Edit the budget").click();
