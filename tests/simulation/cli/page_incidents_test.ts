@@ -222,14 +222,14 @@ scenario("every client reports an outage of four of six nodes", async (fixture) 
   match(await output("cluster status one"), /! .*kubelet/);
 }, { workers: 5 });
 
-scenario("a problem that only a machine set knows is shown everywhere", async (fixture) => {
+scenario("a problem of no single machine is shown everywhere", async (fixture) => {
   // The pause keeps the patch from the machines, so all of them stay ready.
   await fixture.ctl("rollout pause one");
   const data = 'apiVersion: v1alpha1\nkind: HostnameConfig\nauto: "off"\nhostname: db-1\n';
   await fixture.site.user.put(ConfigPatch, "500-name", { labels: labelsOf(false), spec: { data } });
   await fixture.wait(2);
-  match((await readProblems(fixture))[0]?.reason ?? "", /2 machines are named "db-1"/);
-  match(await fixture.ctl("machine list"), /^Action required in one: 2 machines are named/m);
+  match((await readProblems(fixture))[0]?.reason ?? "", /the same host name "db-1"/);
+  match(await fixture.ctl("machine list"), /^Action required in one: .*"db-1"/m);
   doesNotMatch(await fixture.ctl("machine list -o json"), /Action required/);
   strictEqual(await readBadge(fixture), "action required");
 });

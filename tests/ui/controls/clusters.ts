@@ -136,7 +136,8 @@ export async function statusSteps({ ui, page, t }: Fixture): Promise<void> {
   await t.step("a finding of the doctor disappears when it is fixed", async () => {
     await go(page, "/doctor");
     const finding = page.getByRole("listitem").filter({
-      hasText: "cluster set two --deletion-protection on",
+      hasText:
+        /Cluster two: it has no deletion protection.*cluster set two --deletion-protection on/,
     });
     await finding.waitFor();
     await inspect(page, "doctor");

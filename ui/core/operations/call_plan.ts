@@ -17,7 +17,7 @@ import { withOwners } from "../preview/owners.ts";
 import type { Plan } from "../preview/proposal.ts";
 import { call } from "../preview/steps.ts";
 import { ctl } from "../text/safe.ts";
-import { count } from "../text/format.ts";
+import { count, formatList } from "../text/format.ts";
 import {
   commandOfButton,
   type MachineButton,
@@ -69,6 +69,8 @@ export interface Choices {
 
 /** Each machine needs three API calls. */
 const MAX_MACHINES = 1_000;
+/** As many as an action of a plan lists. */
+const MAX_NAMES = 100;
 const TAKE_DOWN: readonly Verb[] = ["Reboot", "Shut down", "Remove from cluster", "Release"];
 /** Wiping disks can be slow. */
 const TIMEOUT_MS = 150_000;
@@ -160,7 +162,9 @@ export async function planCalls(
         ? ["All selected machines go down at the same time, not one after another."]
         : [],
       ...[...Map.groupBy(effects, ({ text }) => text)].map(([text, all]) =>
-        `${all.length > 1 ? `Each of ${count(all.length, "machine")}` : all[0]?.row.name}: ${text}.`
+        `${all.length > 1 ? "Each of " : ""}${
+          formatList(all.map(({ row }) => row.name), MAX_NAMES)
+        }: ${text}.`
       ),
     ],
     command: taken.map(({ id }) =>
