@@ -146,6 +146,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["fleet/state_badge.tsx", "preview/steps.ts"],
     // A problem offers a revert, and the rest of the preview shows problems.
     ["preview/proposal.ts"],
+    ["preview/propose.ts"],
     ["preview/documents.ts"],
     ["preview/operation.ts"],
     ["why/", "map/", "editor/", "frame/"],
