@@ -136,6 +136,7 @@ scenario(
     );
     await fixture.wait(2);
     deepStrictEqual(await readAdvice(fixture, waiting), ["Resume all clusters"]);
+    strictEqual(await readBadge(fixture), "paused");
     deepStrictEqual(having(fixture, "no-such"), []);
     match(
       await press(fixture, waiting, "Resume all clusters"),

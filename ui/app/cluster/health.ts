@@ -96,9 +96,8 @@ export function withProblem(
 }
 
 /**
- * The badge on a cluster's page. A paused rollout gives its state to a cluster without a problem,
- * and a failed one to a cluster whose only problem is that failure. A blocked rollout is only the
- * consequence of a problem.
+ * The badge on a cluster's page. A paused or failed rollout gives its state to a cluster that has no
+ * other problem. A blocked rollout is only the consequence of a problem.
  */
 export function badgeOf(
   own: ReturnType<typeof healthOf>,
@@ -111,7 +110,7 @@ export function badgeOf(
   const health = withProblem(isRollingOut ? ROLLING_OUT : own, problems[0]);
   const { phase, obstacle } = rollouts.find((each) => each.obstacle) ?? {};
   const isReachable = status?.kubernetesAPIReady && status.machines?.connected !== 0;
-  const isCause = (phase === "failed" || phase === "rolled-back") &&
+  const isCause = phase !== "blocked" &&
     problems.every(({ code }) => code === obstacle?.code);
   return phase && isReachable && (isCause || health.tone !== "attention")
     ? { tone: toneOfPhase(phase), word: describePhase(phase) }

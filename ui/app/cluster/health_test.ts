@@ -59,7 +59,7 @@ Deno.test("a stopped rollout has one state, unless the cluster has another probl
     const problems = codes.map((code) => ({ code, reason: "", needsPerson: true }));
     return badgeOf(ROLLING_OUT, [{ kind: "config", phase, obstacle }], problems, of).word;
   };
-  deepEqual([wordOf("paused", []), wordOf("rolled-back", ["Own"])], ["paused", "rolled back"]);
+  deepEqual([wordOf("paused", ["Own"]), wordOf("rolled-back", ["Own"])], ["paused", "rolled back"]);
   deepEqual([
     wordOf("paused", ["Other"]),
     wordOf("blocked", ["Own"]),
