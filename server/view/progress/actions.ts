@@ -49,10 +49,11 @@ function buttonOf({ cluster, rows }: ProgressFacts, { args, command }: Remedy): 
   const targets = [target];
   const all = target === "--all";
   const request = all ? { verb, all } : { verb, target, now: flag === "--now" };
+  // Staged upgrades and git sources have their own pages and services.
+  if (target.includes("/") && !target.startsWith(`${cluster.metadata.id}/`)) return undefined;
+  if (noun === "rollout" && commandOfVerb(request) !== command) return undefined;
   switch (`${noun} ${verb}`) {
     case "rollout resume":
-      // A staged upgrade has its own page and service.
-      if (target.startsWith("fleet/")) return undefined;
       return verbAction(...nameResume(cluster.metadata.id, request), request);
     case "rollout undo":
       return verbAction("undo", "Undo", request);
@@ -63,6 +64,7 @@ function buttonOf({ cluster, rows }: ProgressFacts, { args, command }: Remedy): 
     case "cluster unlock":
       return { kind: "unlock-cluster", label: "Unlock", command };
     case "cluster window":
+      if (target !== "open") return undefined;
       return { kind: "open-window", label: "Open a window now", command };
     case "machine uncordon":
       return { kind: verb, label: `Uncordon ${name}`, targets, command };
