@@ -159,7 +159,7 @@ export async function statusSteps({ ui, page, t }: Fixture): Promise<void> {
     await go(page, "/clusters/one");
     await page.getByText("Talos 1.12.11 → 1.13.9 · Kubernetes 1.34.1").waitFor();
     await go(page, "/clusters?selected=one");
-    await page.getByRole("row", { name: /upgrading Talos.*1\.12\.11 → 1\.13\.9/ }).waitFor();
+    await page.getByRole("row", { name: /one paused .*1\.12\.11 → 1\.13\.9/ }).waitFor();
     await inspect(page, "clusters");
     const cut = await page.evaluate(`[...document.querySelectorAll("[role=gridcell]")]
       .filter((cell) => cell.scrollWidth > cell.clientWidth).map((cell) => cell.textContent)`);
