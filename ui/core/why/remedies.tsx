@@ -29,10 +29,13 @@ export type ButtonOf = (command: string) => ReactNode;
 
 /** Lists remedies in the server's order, from the least loss to the most. */
 export function Remedies(
-  { remedies, buttonOf }: Pick<Obstacle, "remedies"> & { buttonOf?: ButtonOf | undefined },
+  { remedies, buttonOf, start = 1 }: Pick<Obstacle, "remedies"> & {
+    buttonOf?: ButtonOf | undefined;
+    start?: number;
+  },
 ) {
   return (
-    <ol className="remedies" aria-label="Remedies">
+    <ol className="remedies" aria-label="Remedies" start={start}>
       {remedies.map(({ description, command, loses }, at) => (
         <li key={at}>
           <div className="stack tight">
@@ -41,7 +44,7 @@ export function Remedies(
               (buttonOf?.(command) ?? (
                 <Code
                   text={command}
-                  label={`Command of remedy ${at + 1}`}
+                  label={`Command of remedy ${start + at}`}
                 />
               ))}
             <span className="muted">

@@ -25,6 +25,8 @@ import { type ButtonOf, Remedies, Symptoms } from "./remedies.tsx";
 const MAX_REFS = 200;
 const MAX_PROBLEMS = 20;
 const MAX_NAMES = 5;
+/** On a phone they precede the error, which more of them would push far down. */
+const REMEDIES_ON_CARD = 2;
 const LOG_LINES = 12;
 
 /** Watches the explanation of resources. It has no value while nothing is waiting. */
@@ -132,6 +134,7 @@ export function Problem({ obstacle, context, headline, isInHeadline, buttonOf }:
   const { machineNames: names, count: total, incident } = obstacle;
   const isNormal = parseSeverity(severity) === "progress";
   const hasSteps = obstacle.remedies.length > 0;
+  const shown = buttonOf ? REMEDIES_ON_CARD : Infinity;
   const cause = asSentence(incident?.headline ?? (context ? `${context}: ${reason}` : reason));
   return (
     <li className="stack tight">
@@ -169,8 +172,17 @@ export function Problem({ obstacle, context, headline, isInHeadline, buttonOf }:
         </p>
       )}
       {hasSteps
-        ? <Remedies remedies={obstacle.remedies} buttonOf={buttonOf} />
+        ? <Remedies remedies={obstacle.remedies.slice(0, shown)} buttonOf={buttonOf} />
         : command && !isNormal && <Code text={command} label="Suggested command" />}
+      {obstacle.remedies.length > shown && (
+        <Fold title="More remedies">
+          <Remedies
+            remedies={obstacle.remedies.slice(shown)}
+            buttonOf={buttonOf}
+            start={shown + 1}
+          />
+        </Fold>
+      )}
       {!buttonOf && <Symptoms symptoms={obstacle.symptoms} />}
       {chain.length > 0 && (
         <Fold title="Details">
