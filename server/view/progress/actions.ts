@@ -199,6 +199,7 @@ async function addRemedies(
     blockers: [],
     machines: [reader.findMachine(obstacle.machine) ?? []].flat(),
     named: [],
+    workloads: [],
     rollouts,
   });
   obstacle.remedies = remedies.map((remedy) => create(RemedySchema, remedy));
