@@ -26,6 +26,9 @@ import { createCluster, createSet, LAYOUT, plugIn } from "../world/cluster.ts";
 import type { RolloutSite } from "../world/site.ts";
 import { CLUSTER, setOf } from "../world/world.ts";
 
+/** The waits whose printed approval the user gives. */
+const APPROVED_CODES = ["ChangeUntested", "DeletionProtected"];
+
 type SetResource = Resource<typeof MachineSet>;
 type Node = Resource<typeof MachineSetNode>;
 
@@ -154,7 +157,7 @@ async function askReplacement(site: RolloutSite, node: Node, hasClass: boolean):
   });
 }
 
-/** Handles the cases that need a person: releases lost machines, adds missing ones, and approves an untested patch. */
+/** Handles the cases that need a person: releases lost machines, adds missing ones, and gives approvals. */
 export async function resolveBlockers(site: RolloutSite): Promise<void> {
   const { state, machines } = site.world;
   const isFree = (id: string): boolean => peekResource(state, MachineSetNode, id) === undefined;
@@ -179,7 +182,7 @@ export async function resolveBlockers(site: RolloutSite): Promise<void> {
   }
   for (const { id, code, reason } of site.server?.waits ?? []) {
     const cluster = peekResource(state, ClusterMachine, id)?.metadata.labels[LABEL_CLUSTER];
-    const [, risk] = code === "ChangeUntested" && /rollout approve ([\w-]+)/.exec(reason) || [];
+    const [, risk] = APPROVED_CODES.includes(code) && /rollout approve ([\w-]+)/.exec(reason) || [];
     if (risk === undefined || cluster === undefined) continue;
     site.world.command("approves", risk);
     await site.user.put(RiskAcknowledgement, risk, {
