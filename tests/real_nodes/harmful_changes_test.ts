@@ -139,7 +139,6 @@ const NO_ROOM_ACCEPTED: Step = {
     const changed = undo.use(await trackConfigs(cluster));
     const { hasSucceeded, output, timing } = await runCommand(cluster, accepted);
     ok(!hasSucceeded, output);
-    console.log(output);
     match(output, /acceptance\//);
     await cluster.applications.untilWhole(["web"]);
     expectNoOutage(cluster, `stopped at worker ${changed.count()} after ${timing}`);
