@@ -33,7 +33,7 @@ import {
 } from "./rollout_site.ts";
 
 /** A baseline whose drains take longer gives only its memory and its longest block, in ms. */
-const ROLLOUT_MS = { current: 10 * 60_000, baseline: 75_000 };
+const ROLLOUT_MS = { current: 10 * 60_000, baseline: 60_000 };
 const MAX_COMPARED_PODS = 30_000;
 
 /** V8 shrinks an idle heap after about 40 s. */

@@ -17,7 +17,7 @@ import type { Figure } from "./rollout_site.ts";
 const PATCH = "machine: {kubelet: {extraConfig: {systemReserved: {memory: 1Gi}}}}";
 
 /** A check that takes longer gives no figures, in ms. */
-const CHECK_MS = 45_000;
+const CHECK_MS = 30_000;
 
 /** The survey is always that of the current sources, so a baseline has none. */
 export async function measureCheck(

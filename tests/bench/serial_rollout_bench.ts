@@ -2,8 +2,8 @@
 
 /**
  * Measures the server's CPU for a sysctl that reaches one worker at a time, with 30 pods on each. Only
- * the third to eighth workers are measured, while all others still wait. The sizes are numbers of
- * workers, at least eight. A baseline runs only up to 100.
+ * the third to sixth workers are measured, while all others still wait. The sizes are numbers of
+ * workers, at least six. A baseline runs only up to 100.
  *
  * @module
  */
@@ -30,7 +30,7 @@ import {
   WORKERS,
 } from "./rollout_site.ts";
 
-const [SKIPPED, TURNS] = [2, sized(6, 1)];
+const [SKIPPED, TURNS] = [2, sized(4, 1)];
 const [SETTLE_MS, IDLE_MS] = [sized(5_000, 0), sized(10_000, 1_000)];
 const MAX_BASELINE_WORKERS = 100;
 const ROLLOUT_MS = 30 * 60_000;
