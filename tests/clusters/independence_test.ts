@@ -29,7 +29,11 @@ Deno.test("an encrypted cluster with TPM keys boots without the server and a tim
     machine: { isAirGapped: true, hasImageCache: true, hasSecureBootMedia: true },
     settings: { kms: { enabled: true } },
   });
-  const machines = [1, 2].map((at) => startMachine({ hardware: hardwareOf("tpm", at) }));
+  // Media that somebody else has signed would wait for an approval.
+  const body = "customization: {}";
+  const reply = await fetch(`${server.factory.url}/schematics`, { method: "POST", body });
+  const { id: schematic } = await reply.json();
+  const machines = [1, 2].map((at) => startMachine({ hardware: hardwareOf("tpm", at), schematic }));
   const [plane = "", worker = ""] = machines.map(({ uuid }) => uuid);
   for (const id of [plane, worker]) await untilInventoried(state, id);
   const run = async (...args: string[]): Promise<string> => {
