@@ -107,10 +107,12 @@ export function assignBudgetSlots(facts: BudgetFacts): BudgetDecision {
     return isInUse ? "kept" : "ended";
   });
   const slots = new Map(kept.map((slot) => {
-    const { purpose = slot.purpose, step = Step.QUEUED, isBroken } = candidates.get(slot.machine) ??
-      {};
+    const { purpose = slot.purpose, step = Step.QUEUED, isBroken, hasStarted } =
+      candidates.get(slot.machine) ?? {};
     // A machine that has recovered waits for the budget, so its slot must not block other machines.
-    const wasBroken = slot.wasBroken && (isBroken === true || step >= Step.READY);
+    // A drained removal waits too, in its final check, and unlike a change it never yields.
+    const mayBeDown = step >= Step.READY && (purpose !== Purpose.REMOVAL || hasStarted === true);
+    const wasBroken = slot.wasBroken && (isBroken === true || mayBeDown);
     return [slot.machine, { ...slot, wasBroken, ...step !== Step.QUEUED && { purpose } }];
   }));
   // A result that is older than the return of a machine says nothing about that machine.

@@ -57,6 +57,15 @@ const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>
     { current: decide([candidate("a"), candidate("c", BROKEN)], { current: HOLDS_A }) },
     "a c c:WaitingForDisruptionBudget",
   ],
+  "lets the earlier machine go on if a drained removal has recovered": [
+    [candidate("a"), candidate("c", { ...REMOVAL, ...READY })],
+    {
+      current: decide([candidate("a"), candidate("c", BROKEN)], {
+        current: HOLDS_A,
+      }),
+    },
+    "a c",
+  ],
   "does not count a locked machine that is down": [
     [candidate("a", READY), candidate("b")],
     { current: HOLDS_A, excused: ["a"] },
