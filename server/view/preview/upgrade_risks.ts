@@ -47,7 +47,7 @@ import {
 import type { PredictedRisk } from "./risks.ts";
 import {
   findExternalKubernetesDowngrade,
-  listExternalVersions,
+  hasOtherDrift,
 } from "../../../controllers/safety/config_risk/external_upgrade.ts";
 import { findExternalTalosDowngrade } from "../../../controllers/safety/risk/downgrade.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
@@ -77,10 +77,7 @@ export async function predictUpgradeRisks(context: PreviewContext): Promise<Pred
       const status = peekResource(before, ClusterMachineConfigStatus, member.metadata.id)?.spec;
       if (status?.drift && from.spec.kubernetesVersion !== to.spec.kubernetesVersion) {
         risks.push(...findExternalKubernetesDowngrade(status, () => to.spec.kubernetesVersion));
-        // The upgrade keeps the versions that another tool has set.
-        const hasOtherDrift = status.drift.isPartial ||
-          status.drift.settings.length > listExternalVersions(status).length;
-        if (hasOtherDrift) risks.push(driftRisk(status.drift));
+        if (hasOtherDrift(status)) risks.push(driftRisk(status.drift));
       }
       predicted.push(...risks.map((risk) => ({ risk, machines, cluster, change })));
     }

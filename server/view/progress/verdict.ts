@@ -29,6 +29,11 @@ import { addChecks } from "./checks.ts";
 import { isUndoing, subjectOf } from "./configs.ts";
 import { codesOf } from "../../../lib/base/reason.ts";
 import { blockerOf, type ProgressFacts } from "./operation.ts";
+import {
+  hasOtherDrift,
+  listExternalVersions,
+} from "../../../controllers/safety/config_risk/external_upgrade.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
 
 /** A user's decisions. They are read from the cluster, because a wait for them may not exist yet. */
@@ -121,6 +126,14 @@ function findBlocker({ kind, machines }: Operation, faults: readonly Obstacle[])
   });
 }
 
+/** Whether the fault is a drift that the Kubernetes upgrade ends, because it has the same version. */
+function endsWithUpgrade({ state, cluster }: ProgressFacts, { code, machine }: Obstacle): boolean {
+  if (code !== RiskReason.ConfigDrift.code) return false;
+  const status = peekResource(state, ClusterMachineConfigStatus, machine)?.spec;
+  return status !== undefined && !hasOtherDrift(status) &&
+    listExternalVersions(status).every(([, version]) => version === cluster.spec.kubernetesVersion);
+}
+
 function findVerdict(
   facts: ProgressFacts,
   operation: Operation,
@@ -129,7 +142,10 @@ function findVerdict(
   const { kind, machines, steps, isQueued, phase } = operation;
   if (isQueued || phase === "watching") return { phase: phase || "queued", needsPerson: false };
   if (operation.obstacle) return { phase, obstacle: operation.obstacle, needsPerson: true };
-  const faults = steps.flatMap((step) => step.faults).sort((a, b) => rank(b) - rank(a));
+  const faults = steps.flatMap((step) => step.faults)
+    .filter((fault) => kind !== "kubernetes" || !endsWithUpgrade(facts, fault)).sort((a, b) =>
+      rank(b) - rank(a)
+    );
   const failed = machines.find(isRolledBack) ?? machines.find((one) => one.phase === "failed");
   if (failed !== undefined) {
     const phase = isRolledBack(failed) ? "rolled-back" : "failed";
