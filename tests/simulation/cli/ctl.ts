@@ -28,20 +28,24 @@ export interface CtlResult {
 /** A command that has not ended after this many turns of the event loop waits for the clock. */
 const TURNS = 30;
 
-/** Runs the words after `batuta ctl`, and answers each question with yes. */
+/** How the user consents: by an option, by a reply on a terminal, or not at all. */
+export type Answer = "--yes" | "y" | "n" | "no terminal";
+
+/** Runs the words after `batuta ctl`. */
 export async function runCtl(
   { services, clock, step }: CtlTarget,
   args: readonly string[],
   timeoutMs: number,
+  answer: Answer = "--yes",
 ): Promise<CtlResult> {
   await loadImplementations(args[0]);
   const interrupt = new AbortController();
   const ctl = withoutExit(ctlCommand(args[0]));
   ctl.setOptionValue("openLocalChannel", () => openLocalChannel(services, interrupt.signal));
   let output = "";
-  using _process = redirectProcess(clock, (text) => output += text);
+  using _process = redirectProcess(clock, answer, (text) => output += text);
   let outcome: CtlResult["outcome"] | undefined;
-  ctl.parseAsync([...args, "--yes"], { from: "user" }).then(
+  ctl.parseAsync(answer === "--yes" ? [...args, answer] : args, { from: "user" }).then(
     () => outcome = Deno.exitCode === 0 ? "succeeded" : "failed",
     (error) => {
       outcome = interrupt.signal.aborted ? "interrupted" : "failed";
@@ -105,7 +109,7 @@ function withoutExit(command: CommandUnknownOpts): CommandUnknownOpts {
 }
 
 /** Replaces the clock and the output of the process, and takes the network away. */
-function redirectProcess(clock: Clock, write: (text: string) => void): Disposable {
+function redirectProcess(clock: Clock, answer: Answer, write: (text: string) => void): Disposable {
   const cleanup = new DisposableStack();
   const replace = <T extends object, K extends keyof T>(object: T, key: K, value: T[K]): void => {
     cleanup.adopt(object[key], (original) => void (object[key] = original));
@@ -125,9 +129,18 @@ function redirectProcess(clock: Clock, write: (text: string) => void): Disposabl
     replace(console, level, (...values: unknown[]) => write(`${values.join(" ")}\n`));
   }
   replace(Deno.stdout, "isTerminal", () => false);
-  replace(Deno.stdout, "writeSync", (bytes) => {
+  const writeSync = (bytes: Uint8Array): number => {
     write(new TextDecoder().decode(bytes));
     return bytes.length;
-  });
+  };
+  replace(Deno.stdout, "writeSync", writeSync);
+  const hasTerminal = answer === "y" || answer === "n";
+  replace(Deno.stdin, "isTerminal", () => hasTerminal);
+  if (hasTerminal) {
+    replace(Deno.stderr, "isTerminal", () => true);
+    replace(Deno.stderr, "writeSync", writeSync);
+    const reply = (line: Uint8Array) => new TextEncoder().encodeInto(`${answer}\n`, line).written;
+    replace(Deno.stdin, "read", (line) => Promise.resolve(reply(line)));
+  }
   return cleanup;
 }

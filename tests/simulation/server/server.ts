@@ -61,6 +61,7 @@ export class Server {
       api: Api,
       network: Network,
     ) => Controller[],
+    wrapApiPorts: (ports: Ports) => Ports = (ports) => ports,
   ) {
     const { clock, chance } = world;
     this.#world = world;
@@ -87,7 +88,7 @@ export class Server {
     };
     const network = { world, oracle, mayFail, signal: this.#life.signal };
     const ports = createPorts(network);
-    this.api = createApi(network, ports, () => {
+    this.api = createApi(network, wrapApiPorts(ports), () => {
       if (--this.#requestPointsLeft < 0) this.#pointsLeft = -1;
       this.#countWork();
       mayFail(0.1, true);

@@ -10,7 +10,7 @@ import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import type { ManualStep } from "../../../resources/reasons/remedy.ts";
 import { deployApplications, type SimulatedApplications } from "../applications/deployment.ts";
-import { type CtlResult, runCtl } from "../cli/ctl.ts";
+import { type Answer, type CtlResult, runCtl } from "../cli/ctl.ts";
 import type { Call } from "./calls.ts";
 import { type ClusterOptions, LAYOUT, plugIn, startCluster } from "./cluster.ts";
 import { HookJobs, HOOKS } from "./hook_jobs.ts";
@@ -88,19 +88,20 @@ export class Fixture implements AsyncDisposable {
   }
 
   /** Runs a command without adding it to the timeline. */
-  async runQuietly(args: readonly string[]): Promise<CtlResult> {
+  async runQuietly(args: readonly string[], answer?: Answer): Promise<CtlResult> {
     const { services } = await this.site.user.client.connect();
     return await runCtl(
       { services, clock: this.world.clock, step: () => this.site.step() },
       args,
       this.commandTimeoutMinutes * MINUTE_MS,
+      answer,
     );
   }
 
   /** Runs a command, which may fail. */
-  async run(args: readonly string[]): Promise<CtlResult> {
+  async run(args: readonly string[], answer?: Answer): Promise<CtlResult> {
     this.world.command(`$ ${ctl(...args)}`);
-    const result = await this.runQuietly(args);
+    const result = await this.runQuietly(args, answer);
     this.world.note(`the command has ${result.outcome}:\n${result.output}`);
     return result;
   }

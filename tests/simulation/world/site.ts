@@ -68,6 +68,8 @@ export class RolloutSite implements AsyncDisposable {
   extraAdapters: (network: Network, ports: Ports) => SimulatedAdapters = () => ({});
   /** A crash loses the ephemeral resources, which replaces `world.state`. */
   losesEphemeralResources = false;
+  /** Previews use the changed ports too, and not only the controllers. */
+  wrapsApiPorts = false;
   /** The beginnings of the names of further controllers that the next server process runs. */
   extraControllers: readonly string[] = [];
   /** Decides which of its controllers the next server process starts. */
@@ -144,6 +146,7 @@ export class RolloutSite implements AsyncDisposable {
             this.extraControllers,
             this.extraAdapters(network, ports),
           ).filter(({ name }) => this.runsController(name)),
+        this.wrapsApiPorts ? this.wrapPorts : undefined,
       );
     }
     world.advance();
