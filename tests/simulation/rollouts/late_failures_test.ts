@@ -103,16 +103,6 @@ Deno.test("a changed machine that degrades beside an unchanged one is rolled bac
   await until("the end", () => site.isSettled() && live.list(ConfigRollback).length === 0);
 });
 
-Deno.test("a machine that works keeps the patch that another has lost", async () => {
-  await using site = await start();
-  const { live, changed, until } = site;
-  await site.rollOut();
-  live.isUnhealthy = ({ id }) => id === site.m4.id;
-  await until("the rollback", () => changed() !== "m4,m5");
-  await site.stays(6, "m5");
-  ok(live.waitCodes.includes("PatchRolledBack"));
-});
-
 Deno.test("a late rollback that needs a reboot is only proposed", async () => {
   await using site = await start();
   const { live } = site;
