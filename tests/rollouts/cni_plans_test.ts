@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier full
 
-// Plans for a cluster without kube-proxy, whose CNI has the objects of Cilium and runs no program.
+// Clusters without Flannel: one whose CNI has the objects of Cilium and runs no program, and one without a CNI.
 
 import { doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { valueAt } from "../../adapters/kubernetes/objects.ts";
@@ -10,7 +10,7 @@ import { KubernetesManifestGroupSpec_Mode as Mode } from "../../proto/gen/omni/s
 import { cniGroupIdOf, KubernetesManifestGroup } from "../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ctl, within } from "../support/server_process.ts";
-import { CLUSTER, DEADLINE_MS, startEmptyCluster } from "./empty_cluster.ts";
+import { CLUSTER, DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
 
 function cilium(replacesKubeProxy: boolean): string {
   return `{apiVersion: v1, kind: ConfigMap, metadata: {name: cilium-config, namespace: kube-system},
@@ -87,4 +87,23 @@ Deno.test("plans and holds follow the network that a cluster has", async (t) => 
     objects.delete("ConfigMap/kube-system/cilium-config");
     match(await planPatch(rule("udp", "8472")), /Not checked: whether the firewall admits/);
   });
+});
+
+Deno.test("in a cluster without a CNI a bad patch stops and a good patch passes", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const site = await startEmptyCluster(cleanup);
+  await site.patch("100-no-cni", "cluster: {network: {cni: {name: none}}}\n");
+  const plane = await site.add("control-planes");
+  const workers = [await site.add("workers"), await site.add("workers")];
+  await site.settled(() =>
+    servesApi(plane) && workers.every((worker) => worker.view().stage === "running")
+  );
+  const reached = new Set<string>();
+  for (const each of workers) each.onChange(() => has("max-podz")(each) && reached.add(each.uuid));
+  await site.patch("500-kubelet", "machine: {kubelet: {extraArgs: {max-podz: '99'}}}\n", "workers");
+  await site.rolledBack("workers", /kubelet/);
+  await site.patch("500-kubelet", "machine: {kubelet: {extraArgs: {max-pods: '99'}}}\n", "workers");
+  await site.settled(() => workers.every(has("max-pods")));
+  strictEqual(reached.size, 1);
+  strictEqual(workers.some((worker) => worker.view().isReady), false);
 });

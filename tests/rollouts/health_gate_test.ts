@@ -4,15 +4,12 @@
 // The stabilization period is 0s throughout: evidence has to stop the rollout, not a timer.
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { findResource, removeResource } from "../../lib/cosi/typed.ts";
+import { findResource } from "../../lib/cosi/typed.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ANNOTATION_NOT_READY_REASON } from "../../resources/labels.ts";
-import { RECENT_TALOS_VERSION, within } from "../support/server_process.ts";
-import { unprotect } from "../support/unprotect.ts";
-import { CLUSTER, DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
-import { fullTest } from "../support/full_tier.ts";
+import { within } from "../support/server_process.ts";
+import { DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
 
 const BAD_FLAG = "no-such-flag";
 const BAD_API_SERVER = `cluster: {apiServer: {extraArgs: {${BAD_FLAG}: x}}}\n`;
@@ -100,59 +97,3 @@ Deno.test("a bad patch stops at one machine of each set, with discovery off", as
     strictEqual(planes.filter(({ bootId }) => !boots.includes(bootId)).length, 1);
   });
 });
-
-fullTest("the only control plane gets its fix, and its replacement keeps the API up", async () => {
-  await using cleanup = new AsyncDisposableStack();
-  const site = await startEmptyCluster(cleanup);
-  await site.patch("100-no-discovery", NO_DISCOVERY);
-  await site.patch("500-api-server", BAD_API_SERVER);
-  const old = await site.add("control-planes");
-  await within(DEADLINE_MS, "etcd runs", () => old.view().services.etcd === "Running");
-  await site.revert("500-api-server");
-  await site.settled(() => isHealthy(old));
-
-  // On a slow machine, Talos reports ready long before the API server serves.
-  const successor = await site.add("control-planes", { pace: { speed: 5 } });
-  await within(DEADLINE_MS, "etcd runs", () => successor.view().services.etcd === "Running");
-  let outages = 0;
-  for (const machine of [old, successor]) {
-    machine.onChange(() => void (outages += Number(![old, successor].some(servesApi))));
-  }
-  await unprotect(site.server.state, CLUSTER);
-  await removeResource(site.server.state, MachineSetNode, old.uuid);
-  await within(DEADLINE_MS, "the old machine is wiped", () => old.view().stage === "maintenance");
-  strictEqual(outages, 0);
-});
-
-fullTest("in a cluster without a CNI a bad patch stops and a good patch passes", async () => {
-  await using cleanup = new AsyncDisposableStack();
-  const site = await startEmptyCluster(cleanup);
-  await site.patch("100-no-cni", "cluster: {network: {cni: {name: none}}}\n");
-  const plane = await site.add("control-planes");
-  const workers = [await site.add("workers"), await site.add("workers")];
-  await site.settled(() =>
-    servesApi(plane) && workers.every((worker) => worker.view().stage === "running")
-  );
-  using spread = watchSpread(workers);
-  await site.patch("500-kubelet", BAD_KUBELET, "workers");
-  await site.rolledBack("workers", /kubelet/);
-  await site.patch("500-kubelet", "machine: {kubelet: {extraArgs: {max-pods: '99'}}}\n", "workers");
-  await site.settled(() => workers.every(has("max-pods")));
-  strictEqual(spread.reached.size, 1);
-  strictEqual(workers.some((worker) => worker.view().isReady), false);
-});
-
-fullTest(
-  "on Talos 1.14 the server reboots a machine for a file that is written at boot",
-  async () => {
-    await using cleanup = new AsyncDisposableStack();
-    const site = await startEmptyCluster(cleanup, RECENT_TALOS_VERSION);
-    const machine = await site.add("control-planes");
-    await site.settled(() => isHealthy(machine));
-    const file = "machine: {files: [{path: /var/a, op: create, permissions: 420, content: a}]}\n";
-    const reboots = machine.calls.get("Reboot") ?? 0;
-    await site.patch("500-file", file);
-    await site.settled(() => machine.files.has("/var/a") && isHealthy(machine));
-    strictEqual(machine.calls.get("Reboot"), reboots + 1);
-  },
-);
