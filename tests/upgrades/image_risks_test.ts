@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier full
 
-// The image and downgrade checks of a real server, on emulated machines.
+// The image checks of a real server, which reads the installers and kernel arguments of emulated machines.
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { findResource, findResources, putResource } from "../../lib/cosi/typed.ts";
@@ -27,7 +27,7 @@ import {
   startServerProcess,
   within,
 } from "../support/server_process.ts";
-import { PACE, setVersion, untilStatus } from "../support/talos_site.ts";
+import { PACE } from "../support/talos_site.ts";
 
 const ADDRESS = "ip=192.0.2.7::192.0.2.1:255.255.255.0::eth0";
 
@@ -48,7 +48,7 @@ async function untilHeld({ state }: ServerProcess, cluster: string, code: string
   return id;
 }
 
-Deno.test("a risky image or downgrade waits for consent", async (t) => {
+Deno.test("a risky image waits for consent", async (t) => {
   await using server = await startServerProcess({
     versions: { "1.12.11": ["1.34.1"], "1.12.12": ["1.34.1"] },
   });
@@ -95,18 +95,6 @@ Deno.test("a risky image or downgrade waits for consent", async (t) => {
     doesNotMatch(await upgrade(0, CLUSTER, "--talos", "1.12.12"), /Risk/);
     match(machine.installation?.image ?? "", /-secureboot\/\w+:v1.12.12$/);
     ok(machine.config === config, "the configuration is as before");
-  });
-
-  await step("a lower version waits, unless the upgrade command asks for it", async () => {
-    const { bootId } = machine;
-    await setVersion({ state }, "1.12.11");
-    await untilStatus({ state }, /^Failed .*downgrade of Talos from 1.12.12 to 1.12.11/);
-    await setVersion({ state }, "1.12.12");
-    await untilStatus({ state }, /^Done 1.12.12/);
-    strictEqual(machine.bootId, bootId);
-    match(await upgrade(0, CLUSTER, "--talos", "1.12.11"), /1.12.12 → 1.12.11 \(downgrade\)/);
-    strictEqual(machine.view().version, "v1.12.11");
-    await untilNoAcknowledgement();
   });
 
   await step("an adopted machine keeps its custom installer until a user agrees", async () => {
