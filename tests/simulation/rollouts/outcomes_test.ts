@@ -8,6 +8,7 @@ import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import type { TalosOutcomes } from "../../../talos/outcomes.ts";
+import { NAMESPACE } from "../../support/applications/manifests.ts";
 import { addWorkloads } from "../applications/deployment.ts";
 import type { Fixture } from "../world/fixture.ts";
 import type { Machine } from "../world/machine.ts";
@@ -26,6 +27,7 @@ import {
 
 const MARK = "4711";
 const SYSCTL = `machine: {sysctls: {fs.aio-max-nr: "${MARK}"}}`;
+const CREATE_PATCH = "patch create a --cluster one --set workers --file FILE --wait";
 
 function reportWithPatch(fixture: Fixture, fault: Partial<TalosOutcomes>): Promise<void> {
   return wrapPorts(fixture, ({ talos, ...ports }) => ({
@@ -108,7 +110,7 @@ scenario("only the canary is drained, before its change, and without a cordon", 
     seen.push(`${action} with ${[...new Set(apps.map(({ app }) => app))].sort()}`);
   });
   const plan = await fixture.ctl(
-    "patch create a --cluster one --set workers --file FILE --wait",
+    CREATE_PATCH,
     SYSCTL,
   );
   match(plan, /Drains the stateless replicas from the canary before the change/);
@@ -124,6 +126,23 @@ scenario("only the canary is drained, before its change, and without a cordon", 
     /not rolled back automatically, because the rollback has a risk: .*kubelet/s,
     { file: "machine: {kubelet: {image: 'ghcr.io/siderolabs/kubelet:v1.34.0'}}" },
   );
+});
+
+scenario("the replicas that a PodDisruptionBudget holds stay on the canary", async (fixture) => {
+  const workloads = await addWorkloads(fixture.site, ["web"]);
+  const list = workloads.list.bind(workloads);
+  const budget = {
+    metadata: { namespace: NAMESPACE, name: "web" },
+    spec: { minAvailable: 2, selector: { matchLabels: { app: "web" } } },
+    status: { disruptionsAllowed: 0, currentHealthy: 2, desiredHealthy: 2, expectedPods: 2 },
+  };
+  workloads.list = (plural) => plural === "poddisruptionbudgets" ? [budget] : list(plural);
+  await fixture.wait(1.5);
+  const before = [...workloads.pods];
+  const plan = await fixture.ctl(CREATE_PATCH, SYSCTL);
+  match(plan.replaceAll(/\s+/g, " "), /stay on their nodes .*web\S* \(PodDisruptionBudget\)/);
+  fixture.site.expect("the workers have the patch", fixture.site.workers.every(has(MARK)));
+  fixture.site.expect("every pod stays", before.every((pod) => workloads.pods.includes(pod)));
 });
 
 const UNTESTED: readonly (readonly [string, string, (machine: Machine) => boolean])[] = [
