@@ -2,7 +2,7 @@
 
 /** No version goes down without consent, and a staged upgrade takes its steps in order. @module */
 
-import { deepStrictEqual, doesNotMatch, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
 import { EtcdBackup } from "../../../resources/backup/etcd_backups.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
@@ -43,6 +43,22 @@ scenario("no change undoes the Kubernetes upgrade of another tool", async (fixtu
   doesNotMatch(await fixture.ctl(`${UPGRADE} --kubernetes 1.34.3`), /downgrade|drift/);
   await settle(fixture, "the drift ends", () => !hasDrift());
   strictEqual(has(":v1.34.1")(machine), false);
+}, ALONE);
+
+scenario("an upgrade to the version of another tool undoes no other drift", async (fixture) => {
+  const { site } = fixture;
+  await offer(fixture, ["1.13.0"], ["1.34.3"]);
+  fixture.editByHand(
+    "cp-1",
+    (text) => text.replaceAll(":v1.34.1", ":v1.34.3").replace("certSANs: []", "certSANs: [a.test]"),
+  );
+  await site.until("the drift is reported", () => site.waitCodes.includes("ConfigDrift"));
+  await site.user.setVersion("kubernetesVersion", "1.34.3");
+  await site.step();
+  const { output } = await fixture.run("rollout status one --no-wait".split(" "));
+  match(output, /is blocked: .*drift in .*certSANs/);
+  await fixture.wait(2);
+  deepStrictEqual(site.calls.all, []);
 }, ALONE);
 
 scenario("no change undoes the Talos upgrade of another tool", async (fixture) => {
