@@ -26,9 +26,13 @@ for (const [component, patch, error] of CASES) {
     await using cleanup = new AsyncDisposableStack();
     const site = await startEmptyCluster(cleanup);
     const plane = await site.add("control-planes");
-    await site.settled(() => servesApi(plane) && plane.view().isReady);
-    await site.patch("500-bad", patch);
-    await within(DEADLINE_MS, "the machine has the patch", () => has("oops")(plane));
+    // Without an API server, no probe could report the container runtime before the gate's timeout.
+    const set = component === "cri" ? "workers" : "control-planes";
+    const machine = set === "workers" ? await site.add(set) : plane;
+    const isHealthy = () => servesApi(plane) && machine.view().isReady && !has("oops")(machine);
+    await site.settled(isHealthy);
+    await site.patch("500-bad", patch, set);
+    await within(DEADLINE_MS, "the machine has the patch", () => has("oops")(machine));
     // A rollback would heal the machine.
     await site.setPaused(true);
     const readFailure = async () =>
@@ -38,9 +42,11 @@ for (const [component, patch, error] of CASES) {
     deepStrictEqual([failure?.component, failure?.patches[0]?.id], [component, "500-bad"]);
     match(failure?.errorLine ?? "", error);
     const [, text] = await ctl(site.server, "explain", "cluster", "one");
-    match(/Log: +\S+: (.*)$/m.exec(text)?.[1] ?? text, error);
+    // The error of a probe takes the place of the log line.
+    if (component === "cri") match(text, /the container probe fails .*for systemd cgroups/);
+    else match(/Log: +\S+: (.*)$/m.exec(text)?.[1] ?? text, error);
     await site.revert("500-bad");
     await site.setPaused(false);
-    await site.settled(() => servesApi(plane) && plane.view().isReady && !has("oops")(plane));
+    await site.settled(isHealthy);
   });
 }
