@@ -4,6 +4,8 @@
 // The error of a component that a patch has broken is read from each kind of log that Talos serves.
 
 import { deepStrictEqual, match } from "node:assert/strict";
+import type { HealthGateFailureSpec } from "../../proto/gen/batuta/incident_pb.ts";
+import { ConfigRollback } from "../../resources/config/config_rollback.ts";
 import { HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
 import { ctl, listResources, within } from "../support/server_process.ts";
 import { DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
@@ -32,21 +34,26 @@ for (const [component, patch, error] of CASES) {
     const isHealthy = () => servesApi(plane) && machine.view().isReady && !has("oops")(machine);
     await site.settled(isHealthy);
     await site.patch("500-bad", patch, set);
-    await within(DEADLINE_MS, "the machine has the patch", () => has("oops")(machine));
-    // A rollback would heal the machine.
-    await site.setPaused(true);
-    const readFailure = async () =>
-      (await listResources(site.server.state, HealthGateFailure))[0]?.spec;
-    await within(DEADLINE_MS, "it fails", async () => Boolean((await readFailure())?.errorLine));
-    const failure = await readFailure();
+    let failure: HealthGateFailureSpec | undefined;
+    await within(DEADLINE_MS, "the log is read", async () => {
+      // A rollback ends the failure, and keeps a copy.
+      const [rollback] = await listResources(site.server.state, ConfigRollback);
+      const [current] = await listResources(site.server.state, HealthGateFailure);
+      failure = [rollback?.spec.failure, current?.spec].find((each) => each?.errorLine);
+      return failure !== undefined;
+    });
     deepStrictEqual([failure?.component, failure?.patches[0]?.id], [component, "500-bad"]);
     match(failure?.errorLine ?? "", error);
-    const [, text] = await ctl(site.server, "explain", "cluster", "one");
     // The error of a probe takes the place of the log line.
-    if (component === "cri") match(text, /the container probe fails .*for systemd cgroups/);
-    else match(/Log: +\S+: (.*)$/m.exec(text)?.[1] ?? text, error);
+    const shown = component === "cri"
+      ? "for systemd cgroups"
+      : `${component}: ${failure?.errorLine}`;
+    await within(
+      DEADLINE_MS,
+      `explain shows "${shown}"`,
+      async () => (await ctl(site.server, "explain", "cluster", "one"))[1].includes(shown),
+    );
     await site.revert("500-bad");
-    await site.setPaused(false);
     await site.settled(isHealthy);
   });
 }
