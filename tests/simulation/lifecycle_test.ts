@@ -25,7 +25,7 @@ Deno.test("the cluster simulation repeats for a seed, also on a busy host", asyn
 });
 
 Deno.test("clusters converge, start etcd once, keep its quorum and leave nothing behind", () =>
-  simulateSeeds("clusters", 15, 2));
+  simulateSeeds("clusters", 15, 1));
 
 Deno.test("the last API server stays until another is ready, despite failed calls and restarts", async () => {
   await using site = await startCluster({ controlPlanes: 1, workers: 0 });
@@ -59,16 +59,16 @@ Deno.test("the last API server stays until another is ready, despite failed call
 });
 
 Deno.test("importing and detaching a cluster changes no machine, whenever the server is killed", () =>
-  simulateSeeds("adoption", 12, 4));
+  simulateSeeds("adoption", 12, 2));
 
 Deno.test("machines leave and etcd keeps its quorum, under random faults", () =>
   simulateSeeds("departures", 10, 1));
 
 Deno.test("statuses match the machines under random faults and server restarts", () =>
-  simulateSeeds("statuses", 20, 3));
+  simulateSeeds("statuses", 20, 2));
 
 Deno.test("etcd is restored with the expected data although the server crashes at any step", () =>
-  simulateSeeds("restore", 30, 3));
+  simulateSeeds("restore", 30, 2));
 
 Deno.test("the server and the machines trust each other throughout the rotation of both CAs", () =>
   simulateSeeds("rotation", 3, 1));

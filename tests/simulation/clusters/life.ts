@@ -27,6 +27,7 @@ import { ANNOTATION_REPLACE, LABEL_CLUSTER } from "../../../resources/labels.ts"
 import { MachineClass } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import type { Components } from "../components.ts";
+import { clusterSecrets } from "../evidence_ports.ts";
 import type { SimulationResult } from "../simulation.ts";
 import { BOOTSTRAP, configureServer, LAYOUT, plugIn } from "../world/cluster.ts";
 import type { Machine } from "../world/machine.ts";
@@ -60,6 +61,8 @@ const LASTING_TYPES: readonly ResourceType[] = [
 
 /** Runs one seed, with faults for this many steps. */
 export async function simulateClusters(seed: number, steps = 60): Promise<SimulationResult> {
+  // Otherwise only the first run of a process would wait for them while its server works.
+  await clusterSecrets();
   await using site = new RolloutSite(seed);
   const { world, user } = site;
   site.extraControllers = [BOOTSTRAP];
