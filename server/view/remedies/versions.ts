@@ -42,7 +42,10 @@ export function alignVersions(situation: Situation): Remedy[] {
   const goBack = commandRemedy(
     `Return ${namesOf(machine)} to Talos ${wanted}. Another tool has installed ${running}.`,
     ["cluster", "upgrade", cluster, "--retry", "--accept-risk", risk],
-    { loss: "availability", loses: `that upgrade; ${namesOf(machine)} reboots` },
+    {
+      loss: "availability",
+      loses: `that upgrade; each machine whose image differs from the cluster's reboots`,
+    },
     [machine],
   );
   if (!machines.every(isReady)) return [goBack];
