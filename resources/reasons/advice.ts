@@ -98,10 +98,16 @@ export const RENEW_CERTIFICATE = [
   "With ACME, fix the error of the renewal that the server's log has. The server retries by itself, and at once after SIGHUP.",
 ] as const;
 
-/** Talos has no shell, so files go only with the Kubernetes objects that own them. */
+/** Talos has no shell, so only a pod can delete files. The command only reads. */
 export const FREE_DISK: DeclaredRemedy = {
-  description: "Find what fills /var, and delete the pod that owns it with kubectl: its logs and " +
-    "emptyDir volumes go with it. The kubelet removes unused images by itself above 85%.",
+  description:
+    "Find what fills /var, and free that. Logs and emptyDir volumes go when you delete " +
+    "their pod. hostPath and local volumes stay: delete or move their files from a pod that mounts " +
+    "them, or enlarge the disk. The kubelet removes unused images by itself above 85%.",
+  loss: {
+    loss: "none",
+    loses: "only the files that you delete, and the emptyDir volumes of a deleted pod",
+  },
   action: "freeDiskSpace",
   command: "talosctl --nodes <name> usage /var --depth 4 --humanize --threshold 500000000",
 };

@@ -87,6 +87,7 @@ export const ConfigReason = defineReasons({
       "A cluster machine booted into maintenance mode, so its disk was wiped or replaced.",
     remedies: [
       Fitted.bootFromDisk,
+      Fitted.reinstall,
       Fitted.replaceMachines,
       Fitted.continueReplacement,
     ],

@@ -134,7 +134,11 @@ export const OperationReason = defineReasons({
     message: (error: string) => error,
     description:
       "A pre-check failed, an image cannot be pulled, or an upgraded component is unhealthy.",
-    remedies: [Fitted.undoKubernetes, otherwise("Fix the cause that the error names.")],
+    remedies: [
+      Fitted.repairRegistry,
+      Fitted.undoKubernetes,
+      otherwise("Fix the cause that the error names."),
+    ],
   },
   ImagePullRetrying: {
     severity: "progress",

@@ -42,3 +42,11 @@ export function findCause(
   if (node.ready === "") return Cause.NO_NODE;
   return node.ready === "Unknown" ? Cause.NO_HEARTBEATS : Cause.UNKNOWN;
 }
+
+/** Names a cause for which the failed check would only say that its component does not run. */
+export function describeCause(cause: Cause, component: string): string | undefined {
+  if (cause === Cause.NO_IMAGE) return `Talos cannot pull the image of ${component}`;
+  return cause === Cause.NO_TIME_SYNC
+    ? "the clock is not synchronized, so no service starts"
+    : undefined;
+}

@@ -40,7 +40,7 @@ import {
   observe,
   WATCHED_MS,
 } from "./gate.ts";
-import { findCause, lacksNetwork } from "./failure_cause.ts";
+import { describeCause, findCause, lacksNetwork } from "./failure_cause.ts";
 import { flannelPortOf } from "../../safety/config_risk/fields.ts";
 import { CNI_WORKLOADS } from "../../safety/risk/cni.ts";
 import { TARGET } from "../../shared/talos_target.ts";
@@ -156,7 +156,14 @@ export function machineDiagnosisController(ports: HealthPorts & LogPorts): Contr
         (isKnown ? current.spec : await readExcerpt(ports, target, failing, signal)) ?? {};
       const cause = findCause(evidence, findings, { component, log, event });
       const wait = oneLine(ports.redactLogLine(id, event)).slice(0, MAX_MESSAGE_LENGTH);
-      const found = { code, message, component, cause, log, errorLine: errorLine || wait };
+      const found = {
+        code,
+        message: describeCause(cause, component) ?? message,
+        component,
+        cause,
+        log,
+        errorLine: errorLine || wait,
+      };
       return { found, retryAfterMs };
     },
     plan: ({ metadata: { id, labels } }, { found, retryAfterMs }) => ({

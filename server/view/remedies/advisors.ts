@@ -43,7 +43,8 @@ import {
   undoUnfinished,
   undoWaiting,
 } from "./changes.ts";
-import { alignVersions, retryUpgrade } from "./versions.ts";
+import { bootFromDisk, reinstall } from "./lost_config.ts";
+import { alignVersions, repairRegistry, retryUpgrade } from "./versions.ts";
 import { relieveNode } from "./node_pressure.ts";
 import { adviseOverdue } from "./overdue.ts";
 import { completeControlPlane, freeEtcdSpace, regainQuorum, removeCorrupt } from "./etcd.ts";
@@ -58,7 +59,6 @@ import {
 } from "./guards.ts";
 import {
   adviseLostReboot,
-  bootFromDisk,
   confirmHardware,
   emptyDisk,
   endDrains,
@@ -175,6 +175,7 @@ export function createAdvisors(
     restoreAddress,
     confirmHardware,
     bootFromDisk,
+    reinstall,
     selectInstallDisk,
     emptyDisk,
     relieveNode,
@@ -201,6 +202,7 @@ export function createAdvisors(
     undoWaitingConfig: undoWaiting(Kind.PATCH, Kind.SETTINGS),
     undoWaitingImage: undoWaiting(Kind.TALOS, Kind.IMAGE),
     undoTalos: undoUnfinished(Kind.TALOS, Kind.IMAGE),
+    repairRegistry,
     undoKubernetes: undoUnfinished(Kind.KUBERNETES),
     undoAny: undoUnfinished(Kind.PATCH, Kind.SETTINGS, Kind.TALOS, Kind.IMAGE, Kind.KUBERNETES),
     undoBreaking,

@@ -9,7 +9,6 @@ import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import type { DeclaredRemedy } from "../../../resources/reasons/advice.ts";
-import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import {
@@ -230,19 +229,6 @@ export function confirmHardware({ reader, ref: { id } }: Situation): Remedy[] {
     { loss: "protection", loses: "no data, but the new hardware gets the member's disk keys" },
     [{ id }],
   )];
-}
-
-/** Leaves out the machines that have found their system disk, and no configuration on it. */
-export function bootFromDisk(
-  { reader, machines }: Situation,
-  { description }: DeclaredRemedy,
-): Remedy[] {
-  const isWiped = ({ id }: Row): boolean =>
-    peekResource(reader, MachineStatus, id)?.spec.hardware?.blockdevices
-      .some(({ systemDisk }) => systemDisk) === true;
-  const others = machines.filter((machine) => !isWiped(machine));
-  if (machines.length > 0 && others.length === 0) return [];
-  return [manualRemedy(description, "bootFromDisk", NO_LOSS, others)];
 }
 
 /** Leaves out the machines that have only one disk. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The remedies for a machine that does not run its cluster's Talos version. @module */
+/** The remedies for machines that do not run their cluster's versions. @module */
 
 import { externalUpgradeRisk } from "../../../controllers/safety/config_risk/external_upgrade.ts";
 import { riskIdOf } from "../../../controllers/safety/risk_decision.ts";
@@ -9,16 +9,21 @@ import { isLowerVersion } from "../../../lib/lang/version.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { managerOf } from "../../../resources/git_sources/managed.ts";
+import { ImagePullStatus } from "../../../resources/kubernetes/upgrade.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { type DeclaredRemedy, MAY_FAIL_AGAIN } from "../../../resources/reasons/advice.ts";
 import {
   commandRemedy,
   type Loss,
   manualRemedy,
+  NO_LOSS,
   type Remedy,
 } from "../../../resources/reasons/remedy.ts";
 import type { Row } from "../fleet/row.ts";
 import { namesOf, type Situation } from "./situation.ts";
+
+/** A registry's answer for a version that it lacks, which no repair of the way to it ends. */
+const NO_SUCH_IMAGE = /not found|no such image|manifest unknown/i;
 
 /** The newer version to which another tool has upgraded one of the machines. */
 function findExternal({ reader, machines }: Situation) {
@@ -68,4 +73,13 @@ export function retryUpgrade(situation: Situation, { description }: DeclaredReme
   if (findExternal(situation) !== undefined) return alignVersions(situation);
   const args = ["rollout", "resume", `${situation.cluster}/talos`];
   return [commandRemedy(description, args, MAY_FAIL_AGAIN)];
+}
+
+/** For a Kubernetes upgrade whose images cannot be pulled. */
+export function repairRegistry({ reader, cluster }: Situation): Remedy[] {
+  const error = peekResource(reader, ImagePullStatus, cluster)?.spec.lastProcessedError;
+  if (!error || NO_SUCH_IMAGE.test(error)) return [];
+  const description = "Repair the registry or its mirror, its credentials, or the network and " +
+    "DNS on the way to it. Batuta retries the pull, and then continues the upgrade.";
+  return [manualRemedy(description, "fixRegistry", NO_LOSS)];
 }

@@ -2,12 +2,13 @@
 
 // Drills in which the evidence names a cause that a reboot does not end.
 
-import { doesNotMatch, match, ok } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, match, ok } from "node:assert/strict";
 import { putResource, removeResource } from "../../../lib/cosi/typed.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineVarUsage } from "../../../resources/machine/machine_problems.ts";
 import { NO_TIME } from "../world/config_effects.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
+import { Disks } from "../world/disks.ts";
 import { drill } from "./drill.ts";
 
 const ONE_STEP = { controlPlanes: 1, workers: 2, maxSteps: 1 };
@@ -60,7 +61,7 @@ drill("a worker boots without a time server", async (fixture) => {
   await fixture.wait(7);
   match(
     await fixture.ctl("explain one"),
-    /Log: +kubelet: Waiting for time sync\n +Remedy 1: +Let worker-1 reach a time server/,
+    /^Action required: the clock is not synchronized.*\n +Log: +kubelet: Waiting for time sync\n +Remedy 1: +Let worker-1 reach a time server/,
   );
 }, ONE_STEP);
 
@@ -128,3 +129,41 @@ Deno.test("a worker keeps losing its tunnel", async () => {
   await fixture.wait(22);
   match(await fixture.ctl("explain one"), /^Action required: .* keeps losing its connection/);
 });
+
+Deno.test("a control plane with a new, empty disk is installed again", async () => {
+  await using fixture = await startFixture({ workers: 1, spares: 0 });
+  const machine = fixture.machine("cp-3");
+  fixture.losses.erasable.add(machine.id);
+  fixture.resetByHand("cp-3");
+  machine.disks = new Disks(machine.id, ["nothing"]);
+  await fixture.wait(3);
+  const advice = /Remedy 1: +(Install cp-3 again.*)/.exec(await fixture.ctl("explain one"))?.[1];
+  ok(advice);
+  for (const [, command = ""] of advice.matchAll(/`batuta ctl (.*?)`/g)) await fixture.ctl(command);
+  await fixture.wait(3);
+  deepStrictEqual(
+    [
+      machine.isReady,
+      machine.isMember,
+      machine.disks.isInstalled,
+      fixture.world.etcd.members.length,
+    ],
+    [true, true, true, 3],
+  );
+  match(await fixture.ctl("explain one"), /^No pending/);
+});
+
+drill("the registry is down in a Kubernetes upgrade", async (fixture) => {
+  fixture.world.registryError = "connection refused";
+  fixture.repairs.set("fixRegistry", () => (fixture.world.registryError = "") === "");
+  await fixture.ctl("cluster upgrade one --kubernetes 1.35.1 --no-wait");
+  fixture.requireInTheEnd(
+    "is upgraded",
+    ({ config }) => config?.images.kubelet?.endsWith("1.35.1") === true,
+  );
+}, ONE_STEP);
+
+drill("the registry lacks a Kubernetes version", async (fixture) => {
+  fixture.repairs.set("fixRegistry", () => true);
+  await fixture.ctl("cluster upgrade one --kubernetes 1.35.9 --no-wait");
+}, ONE_STEP);

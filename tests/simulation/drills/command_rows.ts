@@ -236,9 +236,10 @@ export const FOLLOWED_ELSEWHERE: ReadonlyMap<RegExp, string> = new Map([
   [/^rollout undo \w+\/\w+$/, "simulation/drills/changes_test.ts"],
   [/^rollout resume (--all|fleet\/\S+|\S+ --now)$/, "simulation/drills/changes_test.ts"],
   [/^rollout approve \w+$/, "simulation/drills/outside_changes_test.ts"],
-  [/^rollout approve fleet\//, "gitops/staged_patches_test.ts"],
+  [/^rollout approve fleet\//, "simulation/gitops/sources_test.ts"],
   [/^cluster (recover|defragment) /, "simulation/drills/etcd_test.ts"],
   [/^cluster readopt \S+$/, "simulation/drills/server_test.ts"],
+  [/^cluster scale \S+ --set \S+ --add /, "simulation/drills/causes_test.ts"],
   [/^cluster upgrade /, "simulation/drills/after_upgrade_test.ts"],
   [/^cluster set \S+ --reboot-anyway /, "simulation/drills/operations_test.ts"],
   [/^machine uncordon /, "simulation/drills/operations_test.ts"],
@@ -253,5 +254,8 @@ export const FOLLOWED_ELSEWHERE: ReadonlyMap<RegExp, string> = new Map([
     /^backup create |^cluster set \S+ --(deletion-protection|boot-without-server) on$/,
     "server/doctor_test.ts",
   ],
-  [/^cluster set \S+ --control-plane-endpoint server /, "clusters/single_endpoint_test.ts"],
+  [
+    /^cluster set \S+ --control-plane-endpoint server /,
+    "simulation/lifecycle/independence_test.ts",
+  ],
 ]);

@@ -112,6 +112,7 @@ export function listRolloutControllers(
     kubernetesCalls: {
       pullImage: (target, image) =>
         read(target, () => {
+          if (world.registryError) throw new CodedError("unknown", world.registryError);
           if (image.endsWith(BAD_RELEASES.missing)) {
             throw new CodedError("notFound", "no such image");
           }

@@ -85,6 +85,8 @@ export class World {
   publishesWaits = false;
   /** The health check Job fails. */
   isJobFailing = false;
+  /** Why no Kubernetes image can be pulled. */
+  registryError = "";
   /** The control planes list their bootstrap manifests. */
   rendersManifests = true;
   /** The server's watches of Nodes and static pods have no answer. */
