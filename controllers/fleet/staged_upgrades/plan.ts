@@ -89,9 +89,9 @@ function stepsOf(
   seen: Observation,
   path: readonly Versions[],
   areManifestsDue: boolean,
-  hadBackup = false,
 ): StagedUpgradeStep[] {
-  const { backup = hadBackup, checks } = seen.needs();
+  // Without a location there is nothing to check, so one that is unknown is being checked.
+  const { backup = true, checks } = seen.needs();
   const steps: StagedUpgradeStep[] = [];
   let at = seen.versions;
   const add = (kind: Kind): void => {
@@ -133,8 +133,7 @@ export function replan(
   if ("code" in path) return path;
   const areManifestsDue = versions.kubernetesVersion !== cluster.kubernetesVersion ||
     cluster.steps.some((step) => step.kind === Kind.MANIFESTS && isSameVersions(step, cluster));
-  const hadBackup = cluster.steps.some(({ kind }) => kind === Kind.BACKUP);
-  cluster.steps = stepsOf(seen, path, areManifestsDue, hadBackup);
+  cluster.steps = stepsOf(seen, path, areManifestsDue);
   cluster.step = 0;
   cluster.talosVersion = versions.talosVersion;
   cluster.kubernetesVersion = versions.kubernetesVersion;

@@ -18,11 +18,11 @@ import { replan } from "./plan.ts";
 const FROM = { talosVersion: "1.13.0", kubernetesVersion: "1.34.1" };
 const UPGRADE = { ...FROM, talosVersion: "1.13.9", kind: Kind.VERSIONS };
 
-Deno.test("a cluster keeps its planned backup until the backup location is known to be gone", async () => {
+Deno.test("a cluster is backed up unless the server is known to have no backup location", async () => {
   const state = createState({ store: openMemoryStore(), clock: systemClock }, []);
   await putResource(state, Cluster, { id: "c", spec: FROM });
   const listSteps = (): Kind[] => {
-    const steps = [{ ...FROM, kind: Kind.BACKUP }, UPGRADE];
+    const steps = [UPGRADE];
     const cluster = create(StagedClusterSchema, { ...FROM, steps });
     const seen = observeCluster(state, "c", 0, "up");
     if (seen === undefined) throw new TypeError("There is no cluster");

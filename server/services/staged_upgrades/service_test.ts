@@ -7,7 +7,7 @@ import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import { peekResource, putResource, removeResource } from "../../../lib/cosi/typed.ts";
 import { TalosUpgradeStatusSpec_Phase as TalosPhase } from "../../../proto/gen/omni/specs_pb.ts";
 import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
-import { EtcdBackupStoreStatus } from "../../../resources/backup/backup_store.ts";
+import { EtcdBackupStoreStatus, STORE_STATUS_ID } from "../../../resources/backup/backup_store.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -216,7 +216,7 @@ Deno.test("a cluster with a locked machine waits, and a skipped canary is replac
 Deno.test("a backup from before a pause is taken again", async () => {
   await using fleet = await startFleet();
   const { state } = fleet;
-  const store = { id: "store", spec: { configurationName: "local" } };
+  const store = { id: STORE_STATUS_ID, spec: { configurationName: "local" } };
   await putResource(state, EtcdBackupStoreStatus, store);
   const ops = await fleet.clientOf("ops@example.com", "Operator");
   await ops.create(ALL);

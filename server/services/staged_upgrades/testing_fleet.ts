@@ -9,6 +9,7 @@ import type { ChangePort } from "../../../controllers/shared/change_port.ts";
 import type { Controller } from "../../../lib/cosi/controller.ts";
 import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import { peekResource, putResource, removeResource } from "../../../lib/cosi/typed.ts";
+import { EtcdBackupStoreStatus, STORE_STATUS_ID } from "../../../resources/backup/backup_store.ts";
 import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { PreviewReply } from "../../../proto/gen/batuta/preview_pb.ts";
 import { StagedUpgradeService } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
@@ -80,6 +81,8 @@ export async function startFleet(
     }),
   });
   const { state } = server;
+  const store = { id: STORE_STATUS_ID, spec: { configurationName: "disabled" } };
+  await putResource(state, EtcdBackupStoreStatus, store);
   const pending = ["ConfigMap kube-system/coredns"];
   const start = () =>
     startStagedUpgrades({
