@@ -43,10 +43,16 @@ import { ClusterDrainStatus } from "../../../resources/maintenance/disruption.ts
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
-import { type DrainFacts, type DrainPlan, planDrains } from "./cluster_plan.ts";
+import { type DrainPlan, planDrains } from "./cluster_plan.ts";
 import { gatherConfirmed } from "./confirmation.ts";
 import { evictPods, type Refusal } from "./evictions.ts";
-import { type DrainRequest, isInPlace, isWaiting, type RolloutNodes } from "./facts.ts";
+import {
+  type DrainFacts,
+  type DrainRequest,
+  isInPlace,
+  isWaiting,
+  type RolloutNodes,
+} from "./facts.ts";
 import { listRequests, readRolloutNodes, REQUEST_SOURCES } from "./requests.ts";
 import { hasSameKeys } from "./rollout_workloads.ts";
 import { isBlocked } from "./decision.ts";

@@ -24,7 +24,14 @@ import {
 } from "../../../proto/gen/batuta/drain_pb.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { TAINT_WAIT_MS, UNLISTED_PODS_MS } from "../../safety/timers.ts";
-import { type Drain, type DrainRequest, isInPlace, isWaiting, type RolloutNodes } from "./facts.ts";
+import {
+  type Drain,
+  type DrainFacts,
+  type DrainRequest,
+  isInPlace,
+  isWaiting,
+  type RolloutNodes,
+} from "./facts.ts";
 import { isRecreating, listAvoidedNodes } from "./failures.ts";
 import { planNode, withState } from "./node_plan.ts";
 import type { ClusterPods, Replica } from "./replicas.ts";
@@ -33,24 +40,6 @@ import { pack } from "./stored_workloads.ts";
 import { isSettled } from "./tracking.ts";
 import { byNeedForRoom } from "./baseline.ts";
 import { isBlocked } from "./decision.ts";
-
-/** The inputs of the plan. */
-export interface DrainFacts {
-  readonly stored: ClusterDrainStatusSpec | undefined;
-  readonly requests: readonly DrainRequest[];
-  /** The rollouts of the requests, and the stored ones that have not ended. */
-  readonly rollouts: readonly RolloutNodes[];
-  /** Absent if no request waits. A string says why the pods could not be listed. */
-  readonly cluster: ClusterPods | string | undefined;
-  readonly exempt: readonly string[];
-  readonly waitsForReplicas: boolean;
-  readonly attempts: Pick<RolloutWorkloads, "patchAttempt" | "upgradeAttempt" | "drainAttempt">;
-  /** The nodes on which a configuration has failed. */
-  readonly failedNodes: readonly string[];
-  /** An unhealthy machine waits for a rollout slot. */
-  readonly isFixWaiting: boolean;
-  readonly nowMs: number;
-}
 
 /** The next status, and the pods to evict before it is stored. */
 export interface DrainPlan {

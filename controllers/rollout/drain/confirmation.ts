@@ -21,7 +21,8 @@ import {
   NodeDrain_State as State,
   NodeDrainSchema,
 } from "../../../proto/gen/batuta/drain_pb.ts";
-import { type DrainFacts, type DrainPlan, planDrains } from "./cluster_plan.ts";
+import type { DrainFacts } from "./facts.ts";
+import { type DrainPlan, planDrains } from "./cluster_plan.ts";
 import { type ClusterPods, readClusterPods, type Replica } from "./replicas.ts";
 import { withScales } from "./scales.ts";
 

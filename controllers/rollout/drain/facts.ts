@@ -3,7 +3,12 @@
 /** The inputs of the drain rule. @module */
 
 import type { ReserveRoom } from "../../../adapters/kubernetes/room.ts";
-import type { NodeDrain, TrackedWorkload } from "../../../proto/gen/batuta/drain_pb.ts";
+import type {
+  ClusterDrainStatusSpec,
+  NodeDrain,
+  RolloutWorkloads,
+  TrackedWorkload,
+} from "../../../proto/gen/batuta/drain_pb.ts";
 import type { ClusterPods, Replica } from "./replicas.ts";
 
 /** A node that an operation wants to change or take down. */
@@ -83,4 +88,22 @@ export function isInPlace({ kind }: Pick<DrainRequest, "kind">): boolean {
 /** Whether a node waits for the drain rule's permission. */
 export function isWaiting({ stage }: DrainRequest): boolean {
   return stage !== "changing";
+}
+
+/** The inputs of the plan. */
+export interface DrainFacts {
+  readonly stored: ClusterDrainStatusSpec | undefined;
+  readonly requests: readonly DrainRequest[];
+  /** The rollouts of the requests, and the stored ones that have not ended. */
+  readonly rollouts: readonly RolloutNodes[];
+  /** Absent if no request waits. A string says why the pods could not be listed. */
+  readonly cluster: ClusterPods | string | undefined;
+  readonly exempt: readonly string[];
+  readonly waitsForReplicas: boolean;
+  readonly attempts: Pick<RolloutWorkloads, "patchAttempt" | "upgradeAttempt" | "drainAttempt">;
+  /** The nodes on which a configuration has failed. */
+  readonly failedNodes: readonly string[];
+  /** An unhealthy machine waits for a rollout slot. */
+  readonly isFixWaiting: boolean;
+  readonly nowMs: number;
 }

@@ -4,8 +4,7 @@
 
 import type { TrackedWorkload } from "../../../proto/gen/batuta/drain_pb.ts";
 import { isExempt, takeBaseline } from "./baseline.ts";
-import type { DrainFacts } from "./cluster_plan.ts";
-import type { DrainRequest, RolloutContext, RolloutNodes } from "./facts.ts";
+import type { DrainFacts, DrainRequest, RolloutContext, RolloutNodes } from "./facts.ts";
 import { advanceFailure, withoutInterruptedDiagnosis } from "./failures.ts";
 import { unpack } from "./stored_workloads.ts";
 import { countReady, isCrashLooping, isSettled, trackWorkload } from "./tracking.ts";

@@ -6,7 +6,7 @@ import type { FindObject } from "../../../adapters/kubernetes/node_workloads.ts"
 import { asText, asTrees, valueAt } from "../../../adapters/kubernetes/objects.ts";
 import { limitConcurrency } from "../../../lib/base/concurrency_limit.ts";
 import { codeOf, formatError } from "../../../lib/base/errors.ts";
-import type { DrainFacts } from "./cluster_plan.ts";
+import type { DrainFacts } from "./facts.ts";
 import type { ClusterPods } from "./replicas.ts";
 import { hasSameKeys, listOwnNodes } from "./rollout_workloads.ts";
 import { unpack } from "./stored_workloads.ts";

@@ -8,10 +8,10 @@ import {
   NodeDrain_State as State,
 } from "../../../proto/gen/batuta/drain_pb.ts";
 import { withRefusals } from "./cluster_drain_status.ts";
-import { type DrainFacts, type DrainPlan, planDrains } from "./cluster_plan.ts";
+import { type DrainPlan, planDrains } from "./cluster_plan.ts";
 import { gatherConfirmed, type PodSource } from "./confirmation.ts";
 import { findReplicaWait, needsUncordon } from "./decision.ts";
-import type { DrainRequest, RolloutNodes } from "./facts.ts";
+import type { DrainFacts, DrainRequest, RolloutNodes } from "./facts.ts";
 import type { TestCluster, TestNode } from "./testing_cluster.ts";
 
 /** A Kubernetes upgrade differs from a patch only in that it has no canary. */
