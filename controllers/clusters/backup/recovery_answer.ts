@@ -129,7 +129,7 @@ function listSteps(
       ? "start etcd from that backup; writes that this member had not received are lost"
       : `start etcd from ${snapshot} (verified); all data written after ` +
         `${new Date(header.createdMs).toISOString()} is lost` +
-        (then === spec.kubernetesVersion
+        (!then || then === spec.kubernetesVersion
           ? ""
           : `; the backup is from Kubernetes ${then}, not ${spec.kubernetesVersion}`),
     "restart the kubelets of the workers, and wait for the other control planes to join",

@@ -208,6 +208,12 @@ function isInRollout(
     !member.spec.configUpToDate && !isSkipped;
 }
 
+/** The partial decoder reads no times, which only the failure of a connected machine needs. */
+function withTimes(state: StateView, member: ReturnType<typeof readMember>, isConnected: boolean) {
+  const isFailing = isConnected && member?.spec.ready === false;
+  return isFailing ? peekResource(state, ClusterMachineStatus, member.metadata.id) : member;
+}
+
 /** The row of a machine at this moment. */
 export function findRow(state: StateView, id: string, nowMs: number): Row | undefined {
   const status = readStatus(state, id);
@@ -217,11 +223,7 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
   const here = <R extends { readonly metadata: Metadata }>(part: R | undefined): R | undefined =>
     (part?.metadata.labels[LABEL_CLUSTER] ?? spec.cluster) === spec.cluster ? part : undefined;
   const node = state.peek(refOf(MachineSetNode, id));
-  const brief = here(readMember(state, id));
-  // The partial decoder reads no times, which only a failure needs.
-  const member = spec.connected && brief?.spec.ready === false
-    ? peekResource(state, ClusterMachineStatus, id)
-    : brief;
+  const member = withTimes(state, here(readMember(state, id)), spec.connected);
   const waits = listResources(state, ControllerWait, { [LABEL_ITEM_ID]: id })
     .map(({ spec }) => spec)
     .filter(({ itemType }) => (MACHINE_TYPES.has(itemType) ||

@@ -3,7 +3,7 @@
 /** Rewrites a whole configuration with the documents of a Talos version. @module */
 
 import { CodedError } from "../../../lib/base/errors.ts";
-import { listedNames, oneLine } from "../../../lib/base/words.ts";
+import { listedNames } from "../../../lib/base/words.ts";
 import { encodeConfig, loadConfig } from "../config_load.ts";
 import { parseContract } from "../contract.ts";
 import { documentType } from "../schema/schema.ts";
