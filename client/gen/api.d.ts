@@ -788,7 +788,7 @@ export interface Schemas {
   "batuta.DisruptionGrant": { machine: string; disruption: string; purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN" | "DISRUPTION_PURPOSE_CANARY"; since?: string; wasBroken: boolean };
   "batuta.DisruptionRequestSpec": { purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN" | "DISRUPTION_PURPOSE_CANARY"; ticket: string; boot: string; powerCycle: boolean; now: boolean; dataDisks: Schemas["batuta.DataDisk"][]; overridesLock: boolean; outOfService?: Schemas["batuta.OutOfService"]; respectedPauses: string[] };
   "batuta.DisruptionWait": { machine: string; reason: string; reasonCode: string; mustYield: boolean; isDrainBlocker: boolean; isFarBack: boolean; mayLast: boolean; reasonSubjects: string[]; kind: "WAIT_KIND_NONE" | "WAIT_KIND_BLOCKED" | "WAIT_KIND_CHECK_FAILED" | "WAIT_KIND_FAILED" };
-  "batuta.DrainRequest": { machine: string; dryRun: boolean; now: boolean };
+  "batuta.DrainRequest": { machine: string; dryRun: boolean; now: boolean; namesButtons: boolean };
   "batuta.EarlierSchematic": { settingsHash: string; id: string };
   "batuta.EndSilenceRequest": { id: string };
   "batuta.EtcdAlarm": { type: string; member: string; machine: string };
@@ -935,12 +935,12 @@ export interface Schemas {
   "batuta.Operation.Machine": { id: string; name: string; isControlPlane: boolean; state: string; step: number; text: string; sinceMs: number; phase: string; isCanary: boolean; checks: Schemas["batuta.Operation.Check"][] };
   "batuta.Operation.Step": { label: string; isForControlPlanes: boolean; isForCluster: boolean; state: string; passed: number; total: number; faults: Schemas["batuta.view.v1.Obstacle"][] };
   "batuta.OperationReply": { effects: string[]; isQueued: boolean; leftByRelease: string[]; alsoWipes: string; fingerprint: string };
-  "batuta.OperationRequest": { machine: string; dryRun: boolean; alsoWipes?: string };
+  "batuta.OperationRequest": { machine: string; dryRun: boolean; alsoWipes?: string; namesButtons: boolean };
   "batuta.OrphanedAccessSpec": { accounts: string[]; clusters: Schemas["batuta.OrphanedAccessSpec.Cluster"][] };
   "batuta.OrphanedAccessSpec.Cluster": { name: string; deletedMs: number; wasInPolicy: boolean; members: string[]; secrets: Schemas["batuta.OrphanedAccessSpec.Secret"][] };
   "batuta.OrphanedAccessSpec.Secret": { name: string; version: number; createdMs: number };
   "batuta.OutOfService": { reason: string; powerOff: boolean; isReturning: boolean; author: string; since?: string };
-  "batuta.OutOfServiceRequest": { machine: string; dryRun: boolean; now: boolean; reason: string; powerOff: boolean };
+  "batuta.OutOfServiceRequest": { machine: string; dryRun: boolean; now: boolean; reason: string; powerOff: boolean; namesButtons: boolean };
   "batuta.OutOfServiceStatus": { hadFailed: boolean };
   "batuta.OutcomeBaseline": { checks: string[]; healthChecks?: Schemas["batuta.HealthCheckBaseline"]; faults: string[]; nodeName: string; nameSettings: string; daemonSets: string[]; pods: string[]; admission: string; owners: string[]; applications: string[]; scheduling?: Schemas["batuta.SchedulingBaseline"]; leaders: string[] };
   "batuta.OutdatedPod": { namespace: string; name: string; uid: string; workload: string; ready: number };
@@ -964,7 +964,7 @@ export interface Schemas {
   "batuta.PodRestart": { machine: string; node: string; isDaemon: boolean; pods: Schemas["batuta.OutdatedPod"][]; probes: Schemas["batuta.Probe"][]; since?: string; tolerated: string[]; baseline?: Schemas["batuta.OutcomeBaseline"]; isRepeated: boolean };
   "batuta.PodRestartStatusSpec": { rotation: string; phase: "BASELINE" | "PREPARED" | "RESTARTING" | "DONE"; baselines: Schemas["batuta.MachineProbes"][]; restarts: Schemas["batuta.PodRestart"][]; switched?: string; reason: string; reasonCode: string; oldPods: string[]; oldPodCount: number; untestedNodes: string[] };
   "batuta.PodSummary": { namespace: string; name: string; status: string; readyContainers: number; containers: number; restarts: number; node: string; ip: string; createdMs: number; healthy: boolean };
-  "batuta.PowerRequest": { machine: string; dryRun: boolean; now: boolean; force: boolean; powerCycle: boolean; rolling: boolean };
+  "batuta.PowerRequest": { machine: string; dryRun: boolean; now: boolean; force: boolean; powerCycle: boolean; rolling: boolean; namesButtons: boolean };
   "batuta.Probe": { kind: string; target: string; isFromWorker: boolean; baseline: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; result: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; message: string; test: string; peer: string; healthCheck: string; status: number; image: string; wasUnready: boolean };
   "batuta.ProgressDeadlineStatusSpec": { operations: Schemas["batuta.ProgressDeadlineStatusSpec.Operation"][] };
   "batuta.ProgressDeadlineStatusSpec.Operation": { key: string; kind: string; rollout: string; steps: Record<string, number>; idleMs: number; counted?: string; isExceeded: boolean; attempt: string };
@@ -976,13 +976,13 @@ export interface Schemas {
   "batuta.ReceiveClusterRequest": { cluster?: Schemas["batuta.MovedCluster"]; dryRun: boolean };
   "batuta.RedirectMachineReply": { trialMs: number; problem: string };
   "batuta.RefusedEviction": { pod: string; budget: string; reason: string };
-  "batuta.ReleaseRequest": { machine: string; dryRun: boolean; loseEtcd: boolean; onlyIfDead: boolean };
+  "batuta.ReleaseRequest": { machine: string; dryRun: boolean; loseEtcd: boolean; onlyIfDead: boolean; namesButtons: boolean };
   "batuta.RemoveGitSourceReply": Record<string, never>;
   "batuta.RemoveGitSourceRequest": { name: string };
   "batuta.RepairCase": { machine: string; step: string; since?: string; boot: string; waiting: string };
   "batuta.RepairEvent": { time?: string; machine: string; what: string; reason: string };
   "batuta.RepairRule": { after: string; replaceAfter: string; rebootOnly: boolean; outsideWindows: boolean };
-  "batuta.ReplaceRequest": { machine: string; dryRun: boolean; successor: string; fingerprint: string };
+  "batuta.ReplaceRequest": { machine: string; dryRun: boolean; successor: string; fingerprint: string; namesButtons: boolean };
   "batuta.ReplicaFailure": { state: "COMPARING" | "RELOCATING" | "CAUSED_BY_CHANGE" | "UNEXPLAINED"; message: string; machine: string; revision: string; failedPods: string[]; otherPods: string[]; isComparable: boolean; sinceMs: number; allowedMs: number };
   "batuta.RequestedReboot": { ticket: string; boot: string; sent?: string; tolerated: string[]; baseline?: Schemas["batuta.OutcomeBaseline"]; isStalled: boolean };
   "batuta.RestoreCheckSpec": { pending: string[]; differences: string[]; ownsPause: boolean; errors: Record<string, string>; isResumed: boolean; unresolved: string[]; unlisted: string[]; hasUnlistedEtcdMember: boolean; etcdMembers?: Schemas["batuta.RestoredNames"]; nodes?: Schemas["batuta.RestoredNames"]; cluster: string; cordoned: string[] };
@@ -1059,7 +1059,7 @@ export interface Schemas {
   "batuta.UpgradeProgress": { talosVersion: string; kubernetesVersion: string; text: string; error: string; isDone: boolean; isComplete: boolean };
   "batuta.VolumeKeySlot": { slot: number; type: string; fingerprint: string };
   "batuta.WatchedMachine": { slot?: Schemas["batuta.MachineSlot"]; changes: string[]; configSha256: string; boot: string; until?: string };
-  "batuta.WipeRequest": { machine: string; dryRun: boolean; disks: string[]; dataDisks: string[]; zeroes: boolean; fingerprint: string };
+  "batuta.WipeRequest": { machine: string; dryRun: boolean; disks: string[]; dataDisks: string[]; zeroes: boolean; fingerprint: string; namesButtons: boolean };
   "batuta.usage.v1.Etcd": { leader: string; size: number; sizeInUse: number; hasLeader: boolean };
   "batuta.usage.v1.Filesystem": { device: string; mountedOn: string; size: number; used: number };
   "batuta.usage.v1.Interface": { name: string; received?: number; sent?: number; errors: number };
