@@ -67,7 +67,8 @@ export async function createCluster(
   if (workers.length > 0) await createSet(state, "one-workers", LABEL_WORKER_ROLE, workers);
 }
 
-async function createSet(
+/** Creates a set of the cluster with these machines. */
+export async function createSet(
   state: State,
   set: string,
   role: string,
