@@ -7,6 +7,7 @@
  * @module
  */
 
+import { oneLine } from "../../../lib/base/words.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { isNull } from "../../../lib/lang/yaml/resolve.ts";
 import { type CheckFinding, newChecks } from "./checks.ts";
@@ -267,6 +268,6 @@ export function listConfigErrors(text: string, talosVersion: string | undefined)
     .filter(({ severity }) => severity === "error")
     .map(({ document, path, message }) => {
       const place = [document === MAIN_KIND ? "" : document, path].filter(Boolean).join(".");
-      return place === "" ? message : `${place}: ${message}`;
+      return oneLine(place === "" ? message : `${place}: ${message}`).trim();
     });
 }
