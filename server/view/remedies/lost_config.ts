@@ -3,12 +3,14 @@
 /** The remedies for a member that has booted into maintenance mode. @module */
 
 import { ctl } from "../../../lib/base/shell.ts";
-import { refOf } from "../../../lib/cosi/resource.ts";
+import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { DiskContent_Kind as Content } from "../../../proto/gen/batuta/disk_pb.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_FROM_CLASS } from "../../../resources/labels.ts";
+import { identifyDisks } from "../../../resources/machine/disks.ts";
+import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import type { DeclaredRemedy } from "../../../resources/reasons/advice.ts";
 import { manualRemedy, NO_LOSS, type Remedy } from "../../../resources/reasons/remedy.ts";
@@ -16,12 +18,23 @@ import { hasQuorumWithout } from "../fleet/quorum.ts";
 import type { Row } from "../fleet/row.ts";
 import { MAX_COMMANDS, namesOf, type Situation } from "./situation.ts";
 
+type Disks = NonNullable<Resource<typeof MachineStatus>["spec"]["hardware"]>["blockdevices"];
+
+/** An empty data disk proves nothing while the former system disk is unknown, or has its content. */
+export function isSystemDiskReplaced(disks: Disks, formerId: string): boolean {
+  const former = identifyDisks(disks).find(({ id }) => id === formerId);
+  if (former !== undefined) return former.content?.kind === Content.EMPTY;
+  return formerId !== "" &&
+    disks.some(({ content, cdrom, readonly }) =>
+      content?.kind === Content.EMPTY && !cdrom && !readonly
+    );
+}
+
 /** Talos has found no configuration on its system disk, or has an empty disk in its place. */
 function isWiped({ reader }: Situation, { id }: Row): boolean {
   const disks = peekResource(reader, MachineStatus, id)?.spec.hardware?.blockdevices ?? [];
-  return disks.some(({ systemDisk, content, cdrom, readonly }) =>
-    systemDisk || content?.kind === Content.EMPTY && !cdrom && !readonly
-  );
+  const formerId = peekResource(reader, MachineInstallDiskStatus, id)?.spec.systemDiskId ?? "";
+  return disks.some(({ systemDisk }) => systemDisk) || isSystemDiskReplaced(disks, formerId);
 }
 
 /** Leaves out the machines whose disks have nothing to boot. */
