@@ -27,6 +27,7 @@ export interface Problem {
 
 /** A remedy, as the user reads it. */
 interface Reading<M = Machine> extends Pick<Remedy, "action" | "args"> {
+  readonly command?: string;
   readonly machines: readonly M[];
   readonly problem: Pick<Problem, "code" | "reason">;
   /** No other remedy of any problem is possible. */
@@ -122,8 +123,16 @@ function fixWorkload({ world, workloads }: Site): void {
   workloads.hasConfigMap = true;
 }
 
+/** The log of a failing kubelet names the flag, which the user then takes out of the patch. */
+async function fixLoggedError(
+  { user }: Site,
+  { command = "", isLastResort }: Reading,
+): Promise<void> {
+  if (isLastResort && /machine logs \S+ kubelet$/.test(command)) await user.patches.revert();
+}
+
 const MANUAL_STEPS: Readonly<Record<ManualStep, Step>> = {
-  manual: decline,
+  manual: fixLoggedError,
   restoreNetwork: decline,
   powerOn,
   powerCycle,
