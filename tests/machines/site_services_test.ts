@@ -12,18 +12,12 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { DiscoveryAffiliate } from "../../resources/cluster/discovery_affiliate.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
-import { LABEL_CLUSTER, LABEL_WORKER_ROLE } from "../../resources/labels.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { TalosMember } from "../../resources/talos_cache/cluster.ts";
 import { startSecuredSite } from "../support/secured_cluster.ts";
 import { edit } from "../support/edit.ts";
-import {
-  CLUSTER,
-  createCluster,
-  createSet,
-  DEADLINE_MS,
-  isReady,
-} from "../support/emulated_cluster.ts";
+import { CLUSTER, createCluster, DEADLINE_MS, isReady } from "../support/emulated_cluster.ts";
 import { createResource, within } from "../support/server_process.ts";
 import { unprotect } from "../support/unprotect.ts";
 
@@ -52,7 +46,7 @@ Deno.test("machines without Internet access get their time and peers from the se
   // The server mirrors the Member resources of both machines.
   const untilMembers = (count: number) =>
     until(`${count} members`, async () => (await reader.state.list(TalosMember)).length === count);
-  await createCluster(state, [plane.uuid]);
+  await createCluster(state, [plane.uuid], [worker.uuid]);
   await createResource(state, ClusterMaintenance, CLUSTER, { controlPlaneWatch: "0s" });
 
   await until("the services wait for the time", () => {
@@ -62,7 +56,6 @@ Deno.test("machines without Internet access get their time and peers from the se
   const data = "machine: {time: {servers: [ntp.example.org, 127.0.0.1]}}";
   await createResource(state, ConfigPatch, "time", { data }, { [LABEL_CLUSTER]: CLUSTER });
   await until("the cluster is ready", () => isReady(state));
-  await createSet(state, "one-workers", LABEL_WORKER_ROLE, [worker.uuid]);
   await until("the worker runs", () => worker.view().stage === "running");
   assert.ok(plane.calls.has("ntp") && worker.calls.has("ntp"));
 

@@ -46,6 +46,7 @@ import {
   LABEL_MACHINE_SET,
   LABEL_NODE_NAME,
 } from "../../../resources/labels.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
@@ -118,6 +119,12 @@ const INPUTS = {
     derived(
       { ofSet: parent(MachineSetSlots, LABEL_MACHINE_SET) },
       ({ ofSet }, { metadata }) => isFirstOfSet(metadata.id, ofSet?.spec),
+    ),
+  ),
+  awaitsBootstrap: quiet(
+    derived(
+      { bootstrap: parent(ClusterBootstrapStatus, LABEL_CLUSTER) },
+      ({ bootstrap }) => bootstrap?.spec.bootstrapped === false,
     ),
   ),
   isKubernetesUpgrading: quiet(

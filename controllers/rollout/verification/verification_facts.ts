@@ -62,6 +62,8 @@ export interface VerificationFacts extends VerificationInputs {
   readonly changedPeers?: readonly string[];
   /** Set if the machine has probes, and its next configuration restricts some port. */
   readonly firewall?: CheckedFirewall | undefined;
+  /** The cluster has no etcd yet, and so no Kubernetes API. */
+  readonly awaitsBootstrap?: boolean;
   readonly isKubernetesUpgrading?: boolean;
   readonly nowMs: number;
 }
@@ -88,7 +90,7 @@ export const Rank = {
 } as const;
 
 /** The merits of a machine without a slot. Its rank is their sum plus 1. */
-export const Merit = { MayChangeNow: 8, Worker: 4, FreeSlot: 2, Ready: 1 } as const;
+export const Merit = { MayChangeNow: 8, Role: 4, FreeSlot: 2, Ready: 1 } as const;
 
 /** The rank that a machine would have if its set had no free slot. */
 export function withoutFreeSlot(rank: number): number {

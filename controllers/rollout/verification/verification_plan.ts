@@ -151,11 +151,13 @@ function rankOf({ metadata: { id, labels } }: Member, facts: VerificationFacts):
   if (live === undefined || facts.isRefused) return 0;
   // A machine that is out of service runs no workloads, and its later failure would stop no rollout.
   const isInService = !facts.slotState.isOutOfService;
+  // No worker can pass the health gate before the bootstrap, which may need this very change.
+  const hasPreferredRole = LABEL_CONTROL_PLANE_ROLE in labels === (facts.awaitsBootstrap === true);
   const merits = [
     findHold(holds, "start", { nowMs, machine: id, operation: "config" }) === undefined
       ? Merit.MayChangeNow
       : 0,
-    LABEL_CONTROL_PLANE_ROLE in labels ? 0 : Merit.Worker,
+    hasPreferredRole ? Merit.Role : 0,
     isInService && others.length === 0 ? Merit.FreeSlot : 0,
     isInService && isTalosReady(live) ? Merit.Ready : 0,
   ];

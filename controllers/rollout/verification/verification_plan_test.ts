@@ -364,6 +364,19 @@ Deno.test("a worker in service is a better canary than one out of service, which
   ok(rankOf(true) >= Rank.MayChangeNow);
 });
 
+Deno.test("a worker is not the preferred canary before the cluster's bootstrap", () => {
+  const slotState = {
+    slot: undefined,
+    joinsEtcd: false,
+    clusterLock: undefined,
+    machineLock: undefined,
+    others: [],
+  };
+  const rankOf = (awaitsBootstrap: boolean): number =>
+    startMachine({ slotState, awaitsBootstrap }).settle(BASE, MIRROR)?.canaryRank ?? 0;
+  ok(rankOf(false) > rankOf(true));
+});
+
 Deno.test("probes from within a stabilization period count only if that period passes", () => {
   const runWith = (...later: VerificationFacts["verdict"][]) => {
     const more: { verdict?: VerificationFacts["verdict"] } = {};
