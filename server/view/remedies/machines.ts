@@ -10,6 +10,7 @@ import { sh } from "../../../lib/base/shell.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import type { DeclaredRemedy } from "../../../resources/reasons/advice.ts";
 import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
+import { EtcdDatabaseStatus, refusesWrites } from "../../../resources/cluster/etcd_database.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import {
   LABEL_CLUSTER,
@@ -85,10 +86,11 @@ export function powerOn({ reader, machines }: Pick<Situation, "reader" | "machin
   return [manualRemedy(description, "powerOn", NO_LOSS, away)];
 }
 
-/** The stored Nodes are current only while the Kubernetes API answers. */
+/** The stored Nodes are current only while the Kubernetes API answers, and etcd takes writes. */
 function hasReadyNode(reader: Situation["reader"], { id, cluster, sinceMs }: Row): boolean {
   if (reader.nowMs - sinceMs < NODE_GRACE_MS) return false;
   if (!peekResource(reader, ClusterStatus, cluster)?.spec.kubernetesAPIReady) return false;
+  if (refusesWrites(peekResource(reader, EtcdDatabaseStatus, cluster))) return false;
   const name = peekResource(reader, ClusterMachineStatus, id)?.metadata.labels[LABEL_NODE_NAME];
   const nodes = peekResource(reader, KubernetesStatus, cluster)?.spec.nodes ?? [];
   return nodes.some(({ nodename, ready }) => nodename === name && ready);
