@@ -350,31 +350,15 @@ Deno.test("a canary that keeps its WireGuard key across a reboot is tested once 
   strictEqual(phaseAt(600_000), Phase.PASSED);
 });
 
-Deno.test("a worker in service is a better canary than one out of service, which still is one", () => {
-  const free = {
-    slot: undefined,
-    joinsEtcd: false,
-    clusterLock: undefined,
-    machineLock: undefined,
+Deno.test("a worker is a worse canary out of service or before the bootstrap, but still one", () => {
+  const locks = { clusterLock: undefined, machineLock: undefined };
+  const rankOf = (isOutOfService: boolean, awaitsBootstrap = false): number => {
+    const slotState = { ...locks, slot: undefined, joinsEtcd: false, others: [], isOutOfService };
+    return startMachine({ slotState, awaitsBootstrap }).settle(BASE, MIRROR)?.canaryRank ?? 0;
   };
-  const rankOf = (isOutOfService: boolean): number =>
-    startMachine({ slotState: { ...free, others: [], isOutOfService } })
-      .settle(BASE, MIRROR)?.canaryRank ?? 0;
-  ok(rankOf(false) > rankOf(true));
-  ok(rankOf(true) >= Rank.MayChangeNow);
-});
-
-Deno.test("a worker is not the preferred canary before the cluster's bootstrap", () => {
-  const slotState = {
-    slot: undefined,
-    joinsEtcd: false,
-    clusterLock: undefined,
-    machineLock: undefined,
-    others: [],
-  };
-  const rankOf = (awaitsBootstrap: boolean): number =>
-    startMachine({ slotState, awaitsBootstrap }).settle(BASE, MIRROR)?.canaryRank ?? 0;
-  ok(rankOf(false) > rankOf(true));
+  for (const rank of [rankOf(true), rankOf(false, true)]) {
+    ok(rank < rankOf(false) && rank >= Rank.MayChangeNow);
+  }
 });
 
 Deno.test("probes from within a stabilization period count only if that period passes", () => {

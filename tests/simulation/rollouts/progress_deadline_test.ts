@@ -234,10 +234,14 @@ Deno.test("a stopped drain calls at once", async () => {
 
 Deno.test("the deadline ends the creation of a cluster, and names its cause", async () => {
   await using fixture = await startFixture({ ...SMALL, workers: 0, spares: 1 });
+  // The first cluster has the only port of the load balancer.
+  fixture.site.extraAdapters = () => ({
+    balancerAddresses: { address: "fdae::1", firstPort: 10_000, lastPort: 10_000 },
+  });
+  await fixture.restartServer();
   await fixture.wait(0.5);
   fixture.commandTimeoutMinutes = 33;
   const { world, world: { nowMs: startMs } } = fixture;
-  // The first cluster has the only port of the load balancer.
   const { outcome, output } = await fixture.run(
     splitWords(`cluster create two --control-planes ${fixture.machine("spare-1").id} --timeout 1h`),
   );
