@@ -16,7 +16,7 @@ import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { createResource } from "../support/server_process.ts";
 import { type Counts, describeCounts, readCounts } from "./clusters_counts.ts";
-import { cpuMs, idleShare, sized } from "./figures.ts";
+import { cpuMs, sized } from "./figures.ts";
 import { untilAll } from "./fleet_client.ts";
 import { secondsSince, show } from "./fleet_site.ts";
 import { PODS_PER_NODE } from "./pods_cluster.ts";
@@ -31,7 +31,7 @@ import {
 } from "./rollout_site.ts";
 
 const [SKIPPED, TURNS] = [2, sized(4, 1)];
-const [SETTLE_MS, IDLE_MS] = [sized(5_000, 0), sized(10_000, 1_000)];
+const SETTLE_MS = sized(15_000, 0);
 const MAX_BASELINE_WORKERS = 100;
 const ROLLOUT_MS = 30 * 60_000;
 
@@ -43,8 +43,8 @@ const IS_PATCHED = goal(
   (spec) => spec.redactedCurrentMachineConfig.includes(SYSCTL) && !spec.gate,
 );
 
-/** The CPU of a whole rollout with the current executable, by size: with the idle CPU, and without. */
-const COSTS = new Map<number, readonly [number, number]>();
+/** The CPU of a whole rollout with the current executable, by size. */
+const COSTS = new Map<number, number>();
 
 async function measure(program: string, workers: number): Promise<Figure[]> {
   await using cleanup = new AsyncDisposableStack();
@@ -54,7 +54,6 @@ async function measure(program: string, workers: number): Promise<Figure[]> {
   await lab.ask({ pods: PODS_PER_NODE * workers });
   await createResource(state, ClusterMaintenance, CLUSTER, { controlPlaneWatch: "2s" });
   await systemClock.sleep(SETTLE_MS);
-  const idle = await idleShare(pid, IDLE_MS);
 
   const signal = AbortSignal.timeout(ROLLOUT_MS);
   const labels = { [LABEL_CLUSTER]: CLUSTER, [LABEL_MACHINE_SET]: WORKERS };
@@ -77,12 +76,11 @@ async function measure(program: string, workers: number): Promise<Figure[]> {
   const [seconds, cpuSeconds] = [secondsSince(startMs), (await cpuMs(pid) - beforeMs) / 1000];
   console.error(describeCounts(await readCounts(apiPort, counts), TURNS));
   const cost = cpuSeconds / TURNS;
-  COSTS.getOrInsert(workers, [workers * cost, workers * (cost - idle * seconds / TURNS)]);
+  COSTS.getOrInsert(workers, workers * cost);
   const name = `${workers.toLocaleString("en")} workers`;
   return [
     [`${name}: CPU for each worker`, 1000 * cost, "ms"],
     [`${name}: time for each worker`, seconds / TURNS, "s"],
-    [`${name}: idle CPU`, 100 * idle, "% of a core"],
   ];
 }
 
@@ -93,9 +91,8 @@ await compare(
       : measure(program, workers)
   ),
 );
-const [[fewest, least] = [NaN, [NaN, NaN] as const], ...larger] = COSTS;
-for (const [workers, [whole, net]] of larger) {
+const [[fewest, least] = [NaN, NaN], ...larger] = COSTS;
+for (const [workers, whole] of larger) {
   const name = `CPU of a rollout on ${workers.toLocaleString("en")} workers against ${fewest}`;
-  show(name, whole / least[0], "×");
-  show(`${name}, without the idle CPU`, net / least[1], "×");
+  show(name, whole / least, "×");
 }
