@@ -56,7 +56,7 @@ export interface FindingReader extends StateView {
 /** The API answers some seconds after its control plane is ready, and after a start of the server. */
 const API_GRACE_MS = 15_000;
 
-const CLUSTER_IN_COMMAND = /(?<="batuta ctl [a-z]+ [a-z-]+ )CLUSTER\b/g;
+const CLUSTER_IN_COMMAND = /(?<="batuta(?: [a-z-]+){3} )CLUSTER\b/g;
 
 /** The finding for a reason about the resource with this ID. */
 export function findingOf(
