@@ -63,10 +63,12 @@ export function findTalosDowngrade(
   const external = findExternalTalosDowngrade(record, wanted);
   if (external.length > 0) return external;
   const { installed, target, step, rounds, joinedVersion } = record;
-  if (installed === undefined || installed.version === joinedVersion) return [];
+  if (installed === undefined) return [];
   const had = [status?.lastUpgradeVersion, status?.currentUpgradeVersion];
-  if (rounds === 0 && !had.includes(installed.version)) return [];
-  const newer = [installed, step === Step.NONE ? undefined : target]
+  // A round is counted only at its end, and until then the target stands for it.
+  const isOfCluster = installed.version !== joinedVersion &&
+    (rounds > 0 || had.includes(installed.version));
+  const newer = [isOfCluster ? installed : undefined, step === Step.NONE ? undefined : target]
     .find((image) => image !== undefined && isLowerVersion(wanted.talos, image.talos));
   return newer === undefined ? [] : [downgrade("Talos", newer.version, wanted.version)];
 }

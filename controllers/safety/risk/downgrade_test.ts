@@ -32,6 +32,7 @@ Deno.test("a Talos downgrade is found from the start of an upgrade until its rol
   deepStrictEqual(changes({ installed: NEW, target: OLD, step: Step.INSTALL }, ...during), found);
   deepStrictEqual(changes({ installed: OLD, target: OLD, rounds: 2 }, ...during), []);
   deepStrictEqual(changes({ installed: NEW }, OLD.version), [], "it has joined with that version");
+  deepStrictEqual(changes({ installed: NEW, target: NEW, step: Step.RECOVER }, OLD.version), found);
   const interrupted = { installed: NEW, target: OLD, rounds: 1 };
   deepStrictEqual(changes(interrupted, OLD.version), found);
   deepStrictEqual(changes({ ...interrupted, joinedVersion: NEW.version }, OLD.version), []);
