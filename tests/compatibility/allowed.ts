@@ -43,7 +43,7 @@ const VARIABLE_VALUES = [
 const INTERNAL_LISTS = /\.(log|evidence|chain|finalizers)\[\]/;
 
 /** A newer server may find more, and offer more. */
-const GROWING_LISTS = /\.(findings|problems|actions|commands)\[\]$/;
+const GROWING_LISTS = /\.(findings|problems|actions|commands|remedies)\[\]$/;
 
 function anyOf(...patterns: readonly RegExp[]): RegExp {
   return new RegExp(patterns.map(({ source }) => source).join("|"));
