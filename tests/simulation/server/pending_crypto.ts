@@ -8,14 +8,17 @@ const METHODS = ["digest", "exportKey", "generateKey", "importKey", "sign"] as c
 
 /** Tracks the calls of `crypto.subtle` until it is disposed. */
 export class PendingCrypto implements Disposable {
-  readonly #calls: Promise<unknown>[] = [];
+  /** Results arrive only in {@linkcode settle}, in the order of their calls. Every caller must let time pass. */
+  holdsResults = false;
+  readonly #calls: { readonly call: Promise<unknown>; readonly release: () => void }[] = [];
 
   constructor() {
     for (const name of METHODS) {
       Reflect.set(crypto.subtle, name, (...args: unknown[]): Promise<unknown> => {
         const call = Reflect.apply(SubtleCrypto.prototype[name], crypto.subtle, args);
-        this.#calls.push(call);
-        return call;
+        const { promise, resolve: release } = Promise.withResolvers<void>();
+        this.#calls.push({ call, release });
+        return this.holdsResults ? promise.then(() => call) : call;
       });
     }
   }
@@ -23,7 +26,9 @@ export class PendingCrypto implements Disposable {
   /** Waits for the calls, and for those that follow from them. */
   async settle(): Promise<void> {
     while (this.#calls.length > 0) {
-      await Promise.allSettled(this.#calls.splice(0));
+      const calls = this.#calls.splice(0);
+      await Promise.allSettled(calls.map(({ call }) => call));
+      for (const { release } of calls) release();
       await nextTick();
     }
   }

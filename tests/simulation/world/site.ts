@@ -77,7 +77,7 @@ export class RolloutSite implements AsyncDisposable {
   metrics: EngineMetrics = noMetrics;
   /** Hears of the calls of the next server process. */
   judge: Judge;
-  readonly #crypto = new PendingCrypto();
+  readonly crypto = new PendingCrypto();
   #restartMs = 0;
   #waits = new Set<string>();
 
@@ -157,7 +157,7 @@ export class RolloutSite implements AsyncDisposable {
       await Promise.all([this.server.adapters.report(this.lateShare), ...reportClusters(world)]);
     }
     await world.clock.tick(ms);
-    await this.#crypto.settle();
+    await this.crypto.settle();
     this.#noteWaits();
   }
 
@@ -249,7 +249,7 @@ export class RolloutSite implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stopServer();
     await this.world.state.close();
-    this.#crypto[Symbol.dispose]();
+    this.crypto[Symbol.dispose]();
     Reflect.deleteProperty(longLoops, "isSpent");
   }
 }
