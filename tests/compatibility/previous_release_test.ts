@@ -5,6 +5,8 @@
 // the oracle: the scripts state no expectations.
 
 import { deepStrictEqual, ok } from "node:assert/strict";
+import { paceAt } from "../../lab/machine_core.ts";
+import { startStandaloneCluster } from "../../lab/standalone.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { LATEST_RELEASE, RELEASES, releaseTest } from "../state/release.ts";
 import { writeExecutable } from "../support/program.ts";
@@ -36,7 +38,14 @@ await releaseTest(LATEST_RELEASE, async (source, t) => {
   await runProgram(Deno.execPath(), build, { cwd: source });
   await writeExecutable(current);
 
+  // `check` only reads, so both releases report on the same cluster.
+  await using cluster = await startStandaloneCluster({
+    workers: 2,
+    talosVersion: "v1.14.0",
+    pace: paceAt(50),
+  });
   const scripts = {
+    check: (program: string) => runScript("check.sh", program, { CONFIG: cluster.talosconfig }),
     ctl: runCtlScript,
     soulctl: (program: string) => runScript("soulctl.sh", program, { DOCS: `${source}/docs` }),
   };
