@@ -5,7 +5,7 @@ import { deepStrictEqual, ok } from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { anchor } from "../../scripts/docs/markdown.ts";
-import { ROOT } from "../../scripts/tree.ts";
+import { listFiles, ROOT } from "../../scripts/tree.ts";
 import { type Page, readPages } from "../support/manual_pages.ts";
 
 const PAGES = new Map(readPages().map((page) => [page.file, page]));
@@ -33,6 +33,23 @@ Deno.test("every link in the manual leads to a file and a heading", () => {
     }).map(({ target, fragment = "" }) => `${page.file}: ${target}#${fragment}`)
   );
   deepStrictEqual(broken, []);
+});
+
+/** A page in a checkout, in a package or on a server, and its heading. */
+const PAGE_PATH =
+  /(?:\bdocs|\/doc\/batuta|\/ui\/help)\/([\w/-]+?)(?:\.md|(?=["'`#]))(?:#([\w-]+))?/g;
+
+Deno.test("every page that a message or a packaged file names has that heading", () => {
+  const named = listFiles()
+    .filter((file) => /\.(?:tsx?|js|ya?ml|service)$/.test(file))
+    .filter((file) => !/^tests\/|^scripts\/(?!deb\/)|_test\.ts$|^docs\/examples\//.test(file))
+    .flatMap((file) => [...Deno.readTextFileSync(join(ROOT, file)).matchAll(PAGE_PATH)]);
+  ok(named.length > 30, `only ${named.length} links were found`);
+  const broken = named.filter(([, path, fragment]) => {
+    const page = PAGES.get(`docs/${path}.md`);
+    return !page || (fragment !== undefined && !headings(page).map(anchor).includes(fragment));
+  });
+  deepStrictEqual(broken.map(([link]) => link), []);
 });
 
 Deno.test("every page of the manual is reachable from its index", () => {
