@@ -115,7 +115,8 @@ export function planDisruption(
   const isPending = operations.some(({ isSent }) => !isSent);
   // A machine whose reboot has lost its slot goes back into service, and to the end of the queue.
   const hasBegun = record.step !== Step.QUEUED || stored.rebootSlot === RebootSlot.HELD;
-  if (isPending && hasBegun && lacksRolloutSlot(record)) return planRelease(machine, stored, facts);
+  const needsSlot = isPending || record.step !== Step.READY;
+  if (needsSlot && hasBegun && lacksRolloutSlot(record)) return planRelease(machine, stored, facts);
   const hasRecovered = record.wasBroken && !record.isBroken && facts.evidence?.live !== undefined;
   const isNewRemoval = !isOver && first.purpose === Purpose.REMOVAL &&
     !stored.tickets.includes(first.operationId);

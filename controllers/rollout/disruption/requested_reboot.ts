@@ -47,7 +47,7 @@ function mustReturn(
 ): boolean {
   const { record, holds, slots, evidence, nowMs } = situation;
   const { step, reboot, drainWait } = record;
-  const elapsedMs = nowMs - instantMs(isSent && reboot?.sent || record.since);
+  const elapsedMs = nowMs - instantMs(record.since);
   if (isSent && step === Step.READY) {
     return isRebootOverdue(situation) || holds.lock?.code === MachineLocked.code;
   }

@@ -117,6 +117,21 @@ const CASES: Readonly<Record<string, readonly [Fields, Partial<ProcedureFacts>, 
     ...NO_SLOT,
     ...LOST,
   }, "QUEUED REQUESTED"],
+  "goes to the end of the queue if it yields after it has taken effect": [
+    { reboot: SENT.reboot },
+    { ...WANTED, ...NO_BUDGET },
+    ENDED,
+  ],
+  "keeps its next slot for the usual time": [
+    { reboot: SENT.reboot, since: timestampFromMs(1) },
+    { ...WANTED, ...NO_BUDGET },
+    "QUEUED HELD",
+  ],
+  "ends its drain under a hold, also after it has taken effect": [
+    { ...DRAINING, reboot: SENT.reboot },
+    LOCKED,
+    ENDED,
+  ],
 };
 
 for (const [name, [fields, facts, expected]] of Object.entries(CASES)) {
