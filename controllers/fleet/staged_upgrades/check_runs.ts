@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Runs the conditions, presets, requests and queries of the clusters in a staged upgrade: in a step
- * of health checks, and from a cluster's last step until the staged upgrade ends. Jobs have their
- * own controller. The results are kept in memory, so a restarted server runs the checks again.
+ * Runs the conditions, presets, requests and queries of the clusters in a staged upgrade: before a
+ * cluster's first step, in a step of health checks, and from its last step until the staged upgrade
+ * ends. Jobs have their own controller. The results are kept in memory, so a restarted server runs
+ * the checks again.
  *
  * @module
  */
@@ -39,11 +40,17 @@ type Reader = ReaderOf<typeof INPUTS>;
 export interface CheckRun {
   readonly checks: HealthChecks;
   readonly startedMs: number;
-  /** Why a check has not passed; absent if all have. */
+  readonly outcomes: readonly CheckOutcome[];
+}
+
+/** The result of one check, also if the cluster ignores it. */
+export interface CheckOutcome {
+  readonly key: string;
+  /** Why it has not passed. */
   readonly problem?: string;
   /** Otherwise the check has no answer, which holds the staged upgrade and fails no cluster. */
   readonly hasFailed?: boolean;
-  /** All have passed, but a query has no samples from after the upgrade yet. */
+  /** It is a query that passes, but has no samples from after the upgrade yet. */
   readonly awaitsSamples?: boolean;
 }
 
@@ -66,10 +73,8 @@ export function createCheckRunner(ports: CheckPorts): CheckRunner {
     const nowMs = ports.clock.nowMs();
     const due: { cluster: StagedCluster; checks: HealthChecks; lastMs: number }[] = [];
     for (const cluster of status?.clusters ?? []) {
-      const { name, state, stepStartedMs } = cluster;
-      const isInCheckStep = state === State.UPGRADING && checkRoundOf(cluster) !== undefined;
-      const isChecked = status !== undefined && !hasEnded(status) &&
-        (state === State.UPGRADED || isInCheckStep);
+      const { name, state, stepStartedMs, baselineMs } = cluster;
+      const isChecked = status !== undefined && !hasEnded(status) && needsRuns(cluster, status);
       const checks = isChecked
         ? await findClusterChecks(await reader.find(Cluster, name), reader)
         : undefined;
@@ -77,7 +82,8 @@ export function createCheckRunner(ports: CheckPorts): CheckRunner {
       const isOwn = status !== undefined && !hasEnded(status) && state !== State.SKIPPED;
       if (isOwn && !isDeepStrictEqual(runs.get(name)?.checks, checks)) runs.delete(name);
       const { startedMs: lastMs = -Infinity } = runs.get(name) ?? {};
-      const isDue = lastMs < stepStartedMs || Math.abs(nowMs - lastMs) >= INTERVAL_MS;
+      const isDue = lastMs < Math.max(stepStartedMs, baselineMs) ||
+        Math.abs(nowMs - lastMs) >= INTERVAL_MS;
       if (checks !== undefined && isDue) due.push({ cluster, checks, lastMs: Math.max(0, lastMs) });
     }
     await Promise.all(
@@ -85,12 +91,20 @@ export function createCheckRunner(ports: CheckPorts): CheckRunner {
         runs.set(cluster.name, {
           checks,
           startedMs: nowMs,
-          ...await run(ports, cluster, checks, reader, signal),
+          outcomes: await run(ports, cluster, checks, reader, signal),
         });
       }),
     );
     return runs;
   };
+}
+
+/** An ignored check counts again once it passes. A repair starts without asking for a baseline. */
+function needsRuns(cluster: StagedCluster, { settings }: StagedUpgradeSpec): boolean {
+  const { name, state, startedMs, ignoredChecks } = cluster;
+  return state === State.UPGRADED || checkRoundOf(cluster) !== undefined ||
+    state === State.UPGRADING && ignoredChecks.length > 0 ||
+    state === State.PENDING && startedMs === 0 && settings?.change?.repairs.includes(name) === true;
 }
 
 /** A Talos upgrade ends without a wait for samples. Other changes wait in each machine's gate. */
@@ -104,25 +118,24 @@ async function run(
   checks: HealthChecks,
   reader: Reader,
   signal: AbortSignal,
-): Promise<Omit<CheckRun, "checks" | "startedMs">> {
-  const { name: cluster, ignoredChecks, stepStartedMs } = staged;
+): Promise<CheckOutcome[]> {
+  const { name: cluster, stepStartedMs } = staged;
   const target = await findKubernetesTarget(cluster, reader);
-  const judged = listHealthChecks(checks).filter((check) =>
-    !ignoredChecks.includes(keyOfCheck(check))
+  return await Promise.all(
+    listHealthChecks(checks).map(async (check) => {
+      const question = { cluster, target, check, sinceMs: 0, maxAgeMs: 0 };
+      const { result, sampling } = await askCheckBriefly(ports, question, signal);
+      const key = keyOfCheck(check);
+      if (result.kind === "passed") {
+        const awaitsSamples = followsTalosUpgrade(staged) &&
+          lacksSamples(sampling, stepStartedMs, ports.clock.nowMs());
+        return { key, awaitsSamples };
+      }
+      const hasFailed = result.kind === "failed";
+      const problem = hasFailed
+        ? `"${check.name}" fails: ${result.cause}`
+        : `"${check.name}" has no answer: ${result.cause}; fix that, or edit the check`;
+      return { key, problem, hasFailed };
+    }),
   );
-  const answers = await Promise.all(judged.map(async (check) => ({
-    check,
-    ...await askCheckBriefly(ports, { cluster, target, check, sinceMs: 0, maxAgeMs: 0 }, signal),
-  })));
-  const problems = answers.flatMap(({ check, result }) => {
-    if (result.kind === "passed") return [];
-    const hasFailed = result.kind === "failed";
-    const problem = hasFailed
-      ? `"${check.name}" fails: ${result.cause}`
-      : `"${check.name}" has no answer: ${result.cause}; fix that, or edit the check`;
-    return { problem, hasFailed };
-  });
-  const awaitsSamples = followsTalosUpgrade(staged) &&
-    answers.some(({ sampling }) => lacksSamples(sampling, stepStartedMs, ports.clock.nowMs()));
-  return problems.find(({ hasFailed }) => hasFailed) ?? problems[0] ?? { awaitsSamples };
 }

@@ -61,8 +61,6 @@ import { EtcdDatabaseStatus, refusesWrites } from "../../../resources/cluster/et
 import { HOLD_TYPES, peekHolds } from "../../shared/holds.ts";
 import { peekClusterChecks } from "../../safety/evidence/cluster_checks.ts";
 import { ClusterSurvey } from "../../../resources/risk/cluster_survey.ts";
-import { ClusterHealthCheckStatus } from "../../../resources/kubernetes/health_check_status.ts";
-import { HealthCheckStatus_Result as CheckResult } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { JobCheck } from "../../../resources/kubernetes/job_checks.ts";
 import { listJobChecks } from "../../safety/evidence/job_results.ts";
 import { WaitKind } from "../../../proto/gen/batuta/rollout_pb.ts";
@@ -74,7 +72,6 @@ export const OBSERVED_TYPES = [
   ...[EtcdDatabaseStatus, ClusterSecretsRotationStatus],
   ...[EtcdBackupStatus, EtcdBackupStoreStatus, EtcdManualBackup],
   ...[GitSource, GitSourceStatus],
-  ClusterHealthCheckStatus,
   ...[ClusterSurvey, KubernetesHealthCheck, KubernetesHealthCheckStatus],
   ...[KubernetesRollout, KubernetesUpgradeManifestStatus, KubernetesUpgradeStatus],
   ...[TalosUpgradeStatus, UpgradeRollout],
@@ -143,9 +140,9 @@ export interface Observation {
   backup(sinceMs: number): Progress | undefined;
   /** The health checks of all forms. The Jobs count only in a round, and a pass only since `sinceMs`. */
   checks(round: string | undefined, sinceMs: number, ignored?: readonly string[]): Progress;
-  /** Whether the Job of some health check has neither passed nor failed in this round. */
-  awaitsJobs(round: string | undefined): boolean;
-  /** The keys of the health checks that have this outcome in their published status. */
+  /** Whether some Job has no result in this round, or the other checks have not run since `sinceMs`. */
+  awaitsChecks(round: string | undefined, sinceMs: number): boolean;
+  /** The keys of the health checks that had this outcome in their last run. */
   checkKeys(outcome: "passing" | "notPassing"): string[];
   /**
    * The steps that the cluster needs besides its version changes. `backup` is unknown until a server
@@ -202,17 +199,19 @@ export function observeCluster(
         ...round === undefined
           ? []
           : [jobsProgress(listChecks().filter(({ key }) => !ignored.includes(key)), round)],
-        ...healthChecks === undefined ? [] : [runProgress(lastRun, sinceMs)],
+        ...healthChecks === undefined ? [] : [runProgress(lastRun, sinceMs, ignored)],
       ];
       const progress: Progress = parts.find(({ kind }) => kind === "checkFailed") ??
         parts.findLast(({ kind }) => kind !== "done") ?? { kind: "done" };
       return withOutOfService(state, name, progress);
     },
-    awaitsJobs: (round) => listChecks().some((check) => lacksResult(check, round)),
+    awaitsChecks: (round, sinceMs) =>
+      listChecks().some((check) => lacksResult(check, round)) ||
+      healthChecks !== undefined && (lastRun?.startedMs ?? 0) < sinceMs,
     checkKeys: (outcome) => {
-      const others = (find(ClusterHealthCheckStatus)?.spec.checks ?? []).map(({ key, result }) => ({
+      const others = (lastRun?.outcomes ?? []).map(({ key, problem }) => ({
         key,
-        isPassing: result === CheckResult.PASSED,
+        isPassing: !problem,
       }));
       const jobs = listChecks().filter(({ isPassing, failure }) => isPassing || failure !== "");
       return [...others, ...jobs].filter(({ isPassing }) => isPassing === (outcome === "passing"))
@@ -350,11 +349,19 @@ function backupProgress(
     : { kind: "done" };
 }
 
-function runProgress(run: CheckRun | undefined, sinceMs: number): Progress {
-  if (run?.problem !== undefined) {
-    return { kind: run.hasFailed ? "checkFailed" : "blocked", text: run.problem };
+function runProgress(
+  run: CheckRun | undefined,
+  sinceMs: number,
+  ignored: readonly string[],
+): Progress {
+  const judged = run?.outcomes.filter(({ key }) => !ignored.includes(key)) ?? [];
+  const worst = judged.find(({ hasFailed }) => hasFailed) ?? judged.find(({ problem }) => problem);
+  if (worst?.problem) {
+    return { kind: worst.hasFailed ? "checkFailed" : "blocked", text: worst.problem };
   }
-  if (run?.awaitsSamples) return { kind: "running", text: "waiting for new samples" };
+  if (judged.some(({ awaitsSamples }) => awaitsSamples)) {
+    return { kind: "running", text: "waiting for new samples" };
+  }
   return { kind: run !== undefined && run.startedMs >= sinceMs ? "done" : "running" };
 }
 

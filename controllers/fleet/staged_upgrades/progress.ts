@@ -188,7 +188,7 @@ function startClusters(
     const isFirstTurn = cluster.startedMs === 0;
     if (seen === undefined || blocker !== undefined) {
       if (blocker !== undefined) reportBlocker(cluster, blocker);
-      // The results of its Jobs would be outdated at its next chance.
+      // The results of its checks would be outdated at its next chance.
       cluster.baselineMs = 0;
       continue;
     }
@@ -206,10 +206,10 @@ function startClusters(
   }
 }
 
-/** Requests a run of the health checks' Jobs before the change. Returns whether one still runs. */
+/** Requests a run of the health checks before the change. Returns whether one still runs. */
 function awaitBaseline(cluster: StagedCluster, seen: Observation, nowMs: number): boolean {
   cluster.baselineMs ||= nowMs;
-  const isWaiting = seen.awaitsJobs(checkRoundOf(cluster));
+  const isWaiting = seen.awaitsChecks(checkRoundOf(cluster), cluster.baselineMs);
   if (isWaiting) {
     report(cluster, StagedUpgradeInProgress("running the health checks before the change"));
   } else cluster.baselineMs = 0;

@@ -3,9 +3,6 @@
 import { match, strictEqual } from "node:assert/strict";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ALL, startFleet } from "./testing_fleet.ts";
-import { HealthCheckStatus_Result as Result } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { ClusterHealthCheckStatus } from "../../../resources/kubernetes/health_check_status.ts";
-import { keyOfCheck, listHealthChecks } from "../../../controllers/safety/evidence/check_syntax.ts";
 import { putResource } from "../../../lib/cosi/typed.ts";
 import {
   KubernetesHealthCheck,
@@ -48,26 +45,41 @@ Deno.test("a query judges the whole soak time: no answer holds, and a failure st
 });
 
 Deno.test("a check that failed before a cluster's turn counts only once it has passed", async () => {
+  let status = 503;
   await using shop = Deno.serve(
     { hostname: "127.0.0.1", port: 0, onListen: () => {} },
-    () => new Response(null, { status: 503 }),
+    () => new Response(null, { status }),
   );
   await using fleet = await startFleet();
   const text = JSON.stringify([{ name: "shop", url: `http://127.0.0.1:${shop.addr.port}` }]);
-  const publish = (result: Result) => {
-    const checks = listHealthChecks(text).map((check) => ({ key: keyOfCheck(check), result }));
-    return putResource(fleet.state, ClusterHealthCheckStatus, { id: "a", spec: { checks } });
-  };
   await fleet.declare("a", { [SETTINGS.healthChecks.key]: text });
-  await publish(Result.FAILED);
   await (await fleet.clientOf("ops@example.com", "Operator")).create(ALL);
   await fleet.settle();
   await fleet.finish("a");
   match(await fleet.settle() ?? "", /^running: upgraded /);
-  await publish(Result.PASSED);
-  await fleet.settle();
-  await publish(Result.FAILED);
+  status = 200;
   await fleet.settle(60_000);
+  status = 503;
+  await fleet.settle(60_000);
+  match(fleet.upgrade()?.message ?? "", /"shop" fails/);
+});
+
+Deno.test("a check that recovers during a cluster's upgrade judges that upgrade", async () => {
+  let status = 503;
+  await using shop = Deno.serve(
+    { hostname: "127.0.0.1", port: 0, onListen: () => {} },
+    () => new Response(null, { status }),
+  );
+  await using fleet = await startFleet();
+  const text = JSON.stringify([{ name: "shop", url: `http://127.0.0.1:${shop.addr.port}` }]);
+  await fleet.declare("a", { [SETTINGS.healthChecks.key]: text });
+  await (await fleet.clientOf("ops@example.com", "Operator")).create(ALL);
+  await fleet.settle();
+  status = 200;
+  await fleet.settle(60_000);
+  status = 503;
+  await fleet.finish("a");
+  strictEqual(await fleet.settle(60_000), "running: upgrading pending pending");
   match(fleet.upgrade()?.message ?? "", /"shop" fails/);
 });
 
