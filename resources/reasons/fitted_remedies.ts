@@ -68,6 +68,8 @@ const DESCRIPTIONS = {
   resumeRollouts: "Resume the rollout.",
   resumeMachines: "Include a skipped machine in rollouts again.",
   resumeStagedUpgrade: "Resume the staged upgrade, when the cause of its stop has ended.",
+  undoStagedUpgrade: "Undo the staged upgrade, or revert its commit.",
+  skipFailedClusters: "Leave a failed cluster out, and then resume the staged upgrade.",
   startRolloutsNow: "Start only one of the waiting rollouts now.",
   unblockDrain: "End what keeps the pod or the volume on the node, which the message names.",
   rebootAnyway: "Let each machine reboot when its drain times out.",

@@ -291,8 +291,9 @@ export const RolloutReason = defineReasons({
   },
   ProgressDeadlineExceeded: {
     severity: "actionRequired",
-    message: (operations: string, deadline: string, machines: string) =>
-      `${operations} made no progress for ${deadline}${machines && `, waiting for ${machines}`}`,
+    message: (operations: string, deadline: string, machines: string, cause?: string) =>
+      `${operations} made no progress for ${deadline}${machines && `, waiting for ${machines}`}` +
+      (cause ? `: ${cause}` : ""),
     description: "No machine has advanced in an operation within the cluster's progress " +
       "deadline, and no pause, lock or window holds it. Batuta keeps trying, and undoes nothing.",
     remedies: [

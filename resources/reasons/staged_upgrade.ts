@@ -112,13 +112,7 @@ export const StagedUpgradeReason = defineReasons({
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "The canary has failed, or more clusters than the failure budget allows.",
-    remedies: [
-      RESUME,
-      run("Undo the staged upgrade.", "batuta ctl rollout undo fleet/<upgrade>", {
-        loss: "change",
-        loses: "that change, in every cluster that has it",
-      }),
-    ],
+    remedies: [RESUME, Fitted.undoStagedUpgrade, Fitted.skipFailedClusters],
   },
   ClusterUpgradeFailed: {
     severity: "actionRequired",

@@ -16,6 +16,7 @@ import {
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import type { RolloutVerb } from "../../../resources/rollout/verbs.ts";
+import { isSkippable } from "../../../resources/staged_upgrades/awaited.ts";
 import { listControlEffects } from "../../../resources/staged_upgrades/control_effects.ts";
 import { hasEnded } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn } from "../../../resources/staged_upgrades/summary.ts";
@@ -117,12 +118,17 @@ export async function skipClusters(
   const [, upgrade, word = target] = /^fleet\/(.+)\/(.+)$/i.exec(target) ?? [];
   const clusters = (await findResources(state, Cluster, readSelection(options.selector)))
     .map(({ metadata }) => metadata.id).filter((id) => word === "" || id === word);
+  // A staged upgrade still lists a canary that was deleted.
+  if (clusters.length === 0 && upgrade !== undefined) clusters.push(word);
   if (clusters.length === 0) return false;
   const { upgrades } = await createClient(StagedUpgradeService, channel).list({
     name: upgrade ?? "",
   });
   const skips = clusters.flatMap((cluster) => {
-    const owners = upgrades.filter(({ spec }) => spec && isSkippable(spec, cluster));
+    const owners = upgrades.filter(({ spec }) =>
+      spec && !hasEnded(spec) &&
+      spec.clusters.some((each) => each.name === cluster && isSkippable(each))
+    );
     if (owners.length <= 1) return owners.map(({ name }) => ({ name, cluster }));
     throw usageError(
       `cluster "${cluster}" is in several staged upgrades; name one of ${
@@ -138,12 +144,4 @@ export async function skipClusters(
   }
   if (options.dryRun && skips.length > 0) console.log(DRY_RUN);
   return skips.length > 0;
-}
-
-function isSkippable(spec: StagedUpgradeSpec, cluster: string): boolean {
-  const entry = spec.clusters.find(({ name }) => name === cluster);
-  if (entry === undefined || hasEnded(spec)) return false;
-  return entry.state === ClusterState.UPGRADED
-    ? entry.failingSinceMs > 0
-    : entry.state !== ClusterState.SKIPPED;
 }

@@ -12,6 +12,7 @@ import {
   StagedUpgradeStep_Kind as Kind,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
+import { isSkippable } from "../../../resources/staged_upgrades/awaited.ts";
 import { hasEnded, isUnchanged } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn } from "../../../resources/staged_upgrades/summary.ts";
 import { setReason, setState } from "./cluster_progress.ts";
@@ -127,8 +128,7 @@ export function replaceCanary(spec: StagedUpgradeSpec): void {
 /** Leaves a cluster out. A version change that has started on it continues. */
 function skip(spec: StagedUpgradeSpec, command: Command, nowMs: number): void {
   const cluster = spec.clusters.find(({ name }) => name === command.cluster);
-  if (cluster === undefined || cluster.state === State.SKIPPED) return;
-  if (cluster.state === State.UPGRADED && cluster.failingSinceMs === 0) return;
+  if (cluster === undefined || !isSkippable(cluster)) return;
   const reason = StagedUpgradeReason.ClusterSkipped(`skipped by ${command.actor}`);
   setState(cluster, State.SKIPPED, nowMs, reason);
   if (cluster.wave === 0) replaceCanary(spec);

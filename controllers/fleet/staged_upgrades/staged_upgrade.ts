@@ -36,6 +36,7 @@ import { EtcdManualBackup } from "../../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
+import { ProgressDeadlineStatus } from "../../../resources/rollout/rollout.ts";
 import {
   planChanges,
   settingsOf,
@@ -61,6 +62,7 @@ import { awaitSource, writeChange } from "./change_step.ts";
 import { CHECK_RUN_SOURCES, type CheckRun, createCheckRunner } from "./check_runs.ts";
 import { reportBlocker, setReason, setState } from "./cluster_progress.ts";
 import { control, endExpiredPause } from "./controls.ts";
+import { isDeadlineExceeded } from "./deadline.ts";
 import { observeCluster, OBSERVED_TYPES } from "./observation.ts";
 import { createPathFinder } from "./plan.ts";
 import { advanceUpgrade } from "./progress.ts";
@@ -85,7 +87,7 @@ const INPUTS = {
   observed: OBSERVED_SOURCES,
   checks: CHECK_RUN_SOURCES,
   generator: GENERATOR_SOURCES,
-  state: onDemand(...OBSERVED_TYPES, ...CHANGE_TYPES),
+  state: onDemand(...OBSERVED_TYPES, ...CHANGE_TYPES, ProgressDeadlineStatus),
 };
 
 type Upgrade = Resource<typeof StagedUpgradeConfig>;
@@ -215,7 +217,7 @@ function planUpgrade(upgrade: Upgrade, facts: Facts): Plan<typeof StagedUpgrade,
   const { state, nowMs, offers, manifests } = facts;
   const status = followRequests(upgrade, facts);
   const { settings } = status;
-  status.needsUser = status.needsApproval = false;
+  status.needsUser = status.needsApproval = status.isDeadlineExceeded = false;
   if (hasEnded(status) || settings === undefined) return { kind: "write", spec: status };
   const due = status.clusters.length === 0 ? [] : advanceUpgrade(status, {
     ...facts,
@@ -230,7 +232,9 @@ function planUpgrade(upgrade: Upgrade, facts: Facts): Plan<typeof StagedUpgrade,
   }).map((entry) => [entry, peekResource(state, Cluster, entry.name)] as const);
   if (status.clusters.length === 0) addPlan(status, upgrade, facts);
   const waiting = status.code === "" ? undefined : storedReason(status.code, status.message);
-  status.needsUser ||= status.phase === Phase.PAUSED || waiting?.severity === "actionRequired";
+  status.isDeadlineExceeded = isDeadlineExceeded(status, state, nowMs);
+  status.needsUser ||= status.phase === Phase.PAUSED || status.isDeadlineExceeded ||
+    waiting?.severity === "actionRequired";
   return {
     kind: "write",
     spec: status,

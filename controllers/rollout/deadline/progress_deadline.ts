@@ -2,7 +2,7 @@
 
 /**
  * Asks for a person when an operation of any kind has stopped advancing, like the progress deadline
- * of a Deployment. It only reports: no controller reads its status.
+ * of a Deployment. It only reports: no decision depends on its status.
  *
  * @module
  */
@@ -120,6 +120,7 @@ function describeLate(late: readonly UnfinishedOperation[], deadlineMs: number):
       [...new Set(late.map(({ name }) => name))].join(" and "),
       printDuration(deadlineMs / 1000).replace(/(?<=[hm])(?:0m)?0s$/, ""),
       listedNames([...new Set(machines)]),
+      late.find(({ cause }) => cause)?.cause,
     ),
     machines,
   );

@@ -1,35 +1,34 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Finds the clusters that the present waves of staged upgrades wait for. @module */
+/** Finds the staged upgrades that wait for a cluster. @module */
 
 import { every, type Input, type Mapped, unread } from "../../../lib/cosi/inputs.ts";
 import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
-import {
-  StagedCluster_State as State,
-  type StagedUpgradeSpec,
-  StagedUpgradeSpec_Phase as Phase,
-} from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
+import { hasTurn, listAwaited } from "../../../resources/staged_upgrades/awaited.ts";
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import type { StagedCluster } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 
-function listAwaited(spec: StagedUpgradeSpec | undefined): string[] {
-  if (spec?.phase !== Phase.RUNNING) return [];
-  return spec.clusters.filter(({ state, wave }) =>
-    (state === State.PENDING || state === State.UPGRADING) && spec.waves[wave]?.startedMs
-  ).map(({ name }) => name);
-}
+const partsOf: Mapped["partsOf"] = (raw) => {
+  const spec = raw?.decode(StagedUpgrade.schema);
+  return { own: spec ? listAwaited(spec).map((each) => [each.name, hasTurn(each, spec)]) : [] };
+};
 
-const partsOf: Mapped["partsOf"] = (raw) => ({
-  own: listAwaited(raw?.decode(StagedUpgrade.schema)).map((name) => [name, true] as const),
-});
-
-/** Wakes a cluster when a wave begins or ceases to wait for it. */
+/** Wakes a cluster when a staged upgrade begins or ceases to wait for it, or to work on it. */
 export const WAVES: Input<typeof StagedUpgrade, undefined, unknown> = unread({
   mapped: every(StagedUpgrade).mapped.map((each) => ({ ...each, partsOf })),
 });
 
-/** Whether a wave that has started cannot finish without this cluster. */
-export function isAwaitedByWave(state: StateView, cluster: string): boolean {
-  return listResources(state, StagedUpgrade).some(({ spec }) =>
-    listAwaited(spec).includes(cluster)
+/** The place of a cluster in a staged upgrade that cannot go on without it. */
+export interface Stage {
+  readonly upgrade: string;
+  readonly entry: StagedCluster;
+  readonly hasTurn: boolean;
+}
+
+/** An urgent patch may pass an upgrade of versions, so a cluster can have two. */
+export function listStages(state: StateView, cluster: string): Stage[] {
+  return listResources(state, StagedUpgrade).flatMap(({ metadata, spec }) =>
+    listAwaited(spec).filter(({ name }) => name === cluster)
+      .map((entry) => ({ upgrade: metadata.id, entry, hasTurn: hasTurn(entry, spec) }))
   );
 }

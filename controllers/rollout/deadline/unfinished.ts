@@ -45,7 +45,7 @@ import {
   readRollouts,
   type RecordedRollout,
 } from "../../shared/recorded_rollouts.ts";
-import { isAwaitedByWave } from "./staged.ts";
+import { listStages } from "./staged.ts";
 
 /** Work that an operation has left, usually that of one machine. A finished task is not listed. */
 export interface Task {
@@ -67,6 +67,8 @@ export interface UnfinishedOperation {
   /** For a sentence. It has no name of a patch, which the Reader role may not see. */
   readonly name: string;
   readonly rollout?: string | undefined;
+  /** What it waits for, if `explain` cannot find that in the cluster. */
+  readonly cause?: string | undefined;
   readonly tasks: readonly Task[];
 }
 
@@ -112,18 +114,30 @@ export function listUnfinished(given: OperationFacts): UnfinishedOperation[] {
     ...[restore, join, removal, drains, manifests].map((read) => read(facts)),
     ...rollouts.map((each) => rollout(each, facts)),
   ].filter(({ tasks }) => tasks.length > 0);
-  return own.length > 0 ? own : stagedUpgrade(facts);
+  return own.length > 0 ? own : stagedUpgrades(facts);
 }
 
-/** A staged upgrade starts nothing in a cluster that is not ready, so no other operation is late. */
-function stagedUpgrade(facts: OperationFacts): UnfinishedOperation[] {
+/** No other operation is late while a staged upgrade waits for a cluster to get ready, or runs a step of its own. */
+function stagedUpgrades(facts: OperationFacts): UnfinishedOperation[] {
   const { cluster: { metadata: { id } }, state, holds, nowMs } = facts;
-  if (peekResource(state, ClusterStatus, id)?.spec.ready || !isAwaitedByWave(state, id)) return [];
-  const hold = findHold(holds, "startOperation", { nowMs });
-  const machines = listOwn(facts, ClusterMachineStatus).filter(({ spec }) => !spec.ready)
-    .map(({ metadata: { id } }) => ({ id, machine: id, step: 0, hold }));
-  const tasks = [...machines, { id: "cluster", step: 0, hold }];
-  return [{ key: "staged", kind: "staged", name: "the staged upgrade", tasks }];
+  const isReady = peekResource(state, ClusterStatus, id)?.spec.ready;
+  const stages = listStages(state, id).filter(({ hasTurn }) => hasTurn || !isReady);
+  return stages.map(({ upgrade, entry, hasTurn }) => {
+    const locks = listOwn(facts, MachineSetNode)
+      .map(({ metadata: node }) => findHold({}, "modify", { node }));
+    const held = findHold(holds, "startOperation", { nowMs }) ?? locks.find(Boolean);
+    const { hold } = holding(held, !hasTurn);
+    const machines = listOwn(facts, ClusterMachineStatus).filter(({ spec }) => !spec.ready)
+      .map(({ metadata: { id } }) => ({ id, machine: id, step: 0, hold }));
+    return {
+      key: `staged ${upgrade}`,
+      kind: "staged",
+      name: "the staged upgrade",
+      rollout: upgrade,
+      cause: isReady ? entry.message : undefined,
+      tasks: [...machines, { id: `turn ${entry.startedMs}`, step: entry.step, hold }],
+    };
+  });
 }
 
 function listOwn<T extends ResourceType>({ state, cluster }: OperationFacts, type: T) {

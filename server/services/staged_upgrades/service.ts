@@ -44,6 +44,7 @@ import {
   StagedUpgradeConfig,
 } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { hasEnded, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { isSkippable } from "../../../resources/staged_upgrades/awaited.ts";
 import { StagedWrites } from "../../../resources/staged_upgrades/staged_writes.ts";
 import {
   progressOfWrite,
@@ -310,7 +311,7 @@ function checkCommand(name: string, spec: StagedUpgradeSpec, verb: Verb, cluster
   if (!entry) {
     throw refusal(`it has no cluster ${JSON.stringify(cluster.slice(0, 64))}`, "notFound");
   }
-  if (entry.state === State.UPGRADED && entry.failingSinceMs === 0) {
+  if (entry.state === State.UPGRADED && !isSkippable(entry)) {
     throw refusal(`cluster "${cluster}" is already upgraded`);
   }
 }

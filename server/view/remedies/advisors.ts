@@ -46,6 +46,7 @@ import {
 import { bootFromDisk, reinstall } from "./lost_config.ts";
 import { alignVersions, repairRegistry, retryUpgrade } from "./versions.ts";
 import { relieveNode } from "./node_pressure.ts";
+import { skipFailedClusters, undoStagedUpgrade } from "./staged_upgrades.ts";
 import { adviseOverdue } from "./overdue.ts";
 import { completeControlPlane, freeEtcdSpace, regainQuorum, removeCorrupt } from "./etcd.ts";
 import { confirmInstallations, forgetMissing, resolveDifferences } from "./server_restore.ts";
@@ -218,6 +219,8 @@ export function createAdvisors(
     resumeRollouts,
     resumeMachines: forNamed(resumeMachines),
     resumeStagedUpgrade,
+    undoStagedUpgrade,
+    skipFailedClusters,
     startRolloutsNow,
     unblockDrain: forNamed(unblockDrain),
     rebootAnyway: forNamed(rebootAnyway),

@@ -9,6 +9,7 @@ import { undoByKeys } from "./changes.ts";
 import { endDrains, repairMachines } from "./machines.ts";
 import { cancelRemovals, cancelReplacements, releaseLeaving } from "./membership.ts";
 import type { Situation } from "./situation.ts";
+import { adviseLateStage } from "./staged_upgrades.ts";
 
 const REBOOTS: Loss = { loss: "change", loses: "the remaining reboots" };
 
@@ -30,6 +31,9 @@ export async function adviseOverdue(situation: Situation): Promise<Remedy[]> {
     ...await repairMachines(awaited),
     ...undoByKeys(situation, late.map(({ key }) => key)),
     ...isRebooting ? [commandRemedy("Cancel the reboots.", cancelReboots, REBOOTS)] : [],
+    ...late.flatMap(({ kind, rollout }) =>
+      kind === "staged" ? adviseLateStage(situation, rollout) : []
+    ),
     ...endDrains(forMachinesOf("drain")),
     ...cancelRemovals(leaving),
     ...cancelReplacements(leaving),
