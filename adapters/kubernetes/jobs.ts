@@ -21,6 +21,8 @@ export interface JobRun {
    * before it has stored the result reads the result again.
    */
   readonly keepsPassed?: boolean;
+  /** For a Job with effects. A running Job of another step is awaited instead of being replaced. */
+  readonly step?: string;
 }
 
 /** The status of a Job. */
@@ -45,6 +47,7 @@ export interface JobValidation {
 const STRICT = "fieldValidation=Strict";
 
 const LABEL_RUN = "batuta.altlinux.org/run";
+const LABEL_STEP = "batuta.altlinux.org/step";
 
 /** Defaults: a Job runs once, has a deadline, and is deleted afterwards. */
 const DEFAULTS = { backoffLimit: 0, activeDeadlineSeconds: 600 };
@@ -84,6 +87,8 @@ export function jobCalls(caller: Pick<KubernetesCaller, "call">): JobCalls & Job
         status === "True" && (type === "Complete" || type === "Failed")
       );
       let result: JobResult = { kind: "running" };
+      const isOfOtherStep = run.step !== undefined && asTree(labels)[LABEL_STEP] !== run.step;
+      if (end === undefined && isOfOtherStep) return result;
       if (asTree(labels)[LABEL_RUN] === run.mark) {
         if (end === undefined) return result;
         if (end.type === "Complete" && run.keepsPassed) return { kind: "passed" };
@@ -103,7 +108,7 @@ function jobsPathOf({ namespace }: JobRun): string {
   return `/apis/batch/v1/namespaces/${encodeURIComponent(namespace)}/jobs`;
 }
 
-function completed({ namespace, name, mark, object }: JobRun): unknown {
+function completed({ namespace, name, mark, step, object }: JobRun): unknown {
   const { labels, annotations } = asTree(object.metadata);
   const spec = asTree(object.spec);
   const template = asTree(spec.template);
@@ -112,10 +117,11 @@ function completed({ namespace, name, mark, object }: JobRun): unknown {
     terminationMessagePolicy: "FallbackToLogsOnError",
     ...container,
   }));
+  const marks = { [LABEL_RUN]: mark, ...step !== undefined && { [LABEL_STEP]: step } };
   return {
     apiVersion: "batch/v1",
     kind: "Job",
-    metadata: { namespace, name, annotations, labels: { ...asTree(labels), [LABEL_RUN]: mark } },
+    metadata: { namespace, name, annotations, labels: { ...asTree(labels), ...marks } },
     spec: {
       ...DEFAULTS,
       ...spec,

@@ -28,12 +28,15 @@ export async function pollHookJob(
     BATUTA_CLUSTER: target.cluster,
     ...run.machine !== "" && { BATUTA_MACHINE: run.machine, BATUTA_NODE: run.node },
   };
+  const step = `${instantMs(run.started)} ${run.phase}`;
   try {
     return await kubernetes.runJob(target, {
       namespace: job.namespace,
       // Both Jobs have one name, so each replaces a leftover of the other.
       name: `batuta-hook-${run.hook}-${shortHash(run.machine)}`,
-      mark: shortHash(`${instantMs(run.started)} ${run.phase} ${text}`),
+      mark: shortHash(`${step} ${text}`),
+      // After a failed call or a restore, an earlier Job may still run. Only an edit interrupts one.
+      step: shortHash(step),
       object: withVariables(job.object, variables),
       keepsPassed: true,
     }, { signal });

@@ -146,7 +146,6 @@ export class Site implements AsyncDisposable {
     await this.base.stopServer();
     this.#watch?.abort();
     this.#watch = undefined;
-    this.hooks?.forgetJobs();
     await this.base.restore(backup);
     await this.base.publishCatalogue();
   }

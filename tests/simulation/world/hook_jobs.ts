@@ -29,8 +29,6 @@ interface Job {
   readonly node: string;
   readonly endsMs: number;
   end?: "Complete" | "Failed";
-  /** The server may delete it before its end, because it does not know the run. */
-  isForgotten?: boolean;
 }
 
 function expiryMsOf({ object, endsMs }: Job): number {
@@ -77,18 +75,13 @@ export class HookJobs {
       this.#jobs.values().every((job) => job.end === "Complete" && expiryMsOf(job) < Infinity);
   }
 
-  /** A restored server does not know the present Jobs. */
-  forgetJobs(): void {
-    for (const job of this.#jobs.values()) job.isForgotten = true;
-  }
-
   #answer(method: string | undefined, path: string, body: string): object | undefined {
     if (method === "POST") return this.#create(parseTree(body));
     const name = /\/jobs\/([^?]+)/.exec(path)?.[1] ?? "";
     const job = this.#jobs.get(name);
     if (job === undefined) return undefined;
     if (method === "DELETE") {
-      if (!job.end && !job.isForgotten && job.command !== "check") {
+      if (!job.end && job.command !== "check") {
         this.#site.world.violate("intent", `the running Job ${name} is deleted`);
       }
       this.#jobs.delete(name);
