@@ -47,6 +47,13 @@ export function isRemovalCancelable(node: Metadata | undefined): boolean {
     !(ANNOTATION_MAY_LEAVE in node.annotations);
 }
 
+/** Why a command refuses a machine that is being removed. `cancel` names what cancels the removal. */
+export function describeLeaving(node: Metadata | undefined, cancel: string): string {
+  return `it is leaving its cluster${
+    isRemovalCancelable(node) ? `; ${cancel} keeps it` : ", and that can no longer be canceled"
+  }`;
+}
+
 /** What deletion protection has decided about a removal that no plan has shown. */
 export type UnplannedStage = "pending" | "allowed" | "held";
 

@@ -11,7 +11,7 @@ import {
   describeUnknownCordon,
   findLiftedCordons,
   hasRecordedDrain,
-  isDrainedOnRequest,
+  isCordonTakenOver,
   listCordoned,
 } from "./cordons.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
@@ -84,7 +84,7 @@ export async function continueClusterCheck(
     if (nodes !== undefined) {
       spec.cordoned = listCordoned(state, id, nodes).filter((machine) =>
         spec.cordoned.includes(machine)
-          ? !isDrainedOnRequest(state, machine)
+          ? !isCordonTakenOver(state, machine)
           : (isFirstList || compared.has(machine)) && !hasRecordedDrain(state, machine)
       );
     }

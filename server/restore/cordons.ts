@@ -15,7 +15,7 @@ import {
   MachineDisruptionSpec_Step as Step,
 } from "../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import { settingsOf } from "../../resources/cluster/settings.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
@@ -40,10 +40,12 @@ export function hasRecordedDrain(state: StateView, id: string): boolean {
   return Boolean(cordoned || isDrained) || step === Step.DRAIN;
 }
 
-/** Whether a user's drain has taken the cordon over, with its own budget slot. */
-export function isDrainedOnRequest(state: StateView, id: string): boolean {
+/** Whether a user's drain or removal has taken the cordon over, with its own budget slot. */
+export function isCordonTakenOver(state: StateView, id: string): boolean {
+  if (peekResource(state, ClusterMachine, id)?.metadata.phase !== "running") return true;
   const { purpose } = peekResource(state, MachineDisruption, id)?.spec ?? {};
-  return purpose === DisruptionPurpose.DRAIN && hasRecordedDrain(state, id);
+  const isRequested = purpose === DisruptionPurpose.DRAIN || purpose === DisruptionPurpose.REMOVAL;
+  return isRequested && hasRecordedDrain(state, id);
 }
 
 /** The message for a cordon that the restored state does not record. */

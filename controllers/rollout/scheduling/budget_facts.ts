@@ -156,7 +156,8 @@ export async function gatherBudgetFacts(
     const node = await reader.find(MachineSetNode, status.metadata.id);
     // The removal of such a machine may be queued behind one that would wait for it.
     const isGivenUp = node?.metadata.phase === "tearingDown" || machineLockOf(node?.metadata);
-    (isGivenUp ? excused : down).push(status);
+    const hasFailed = isDown(status) || !(LABEL_CONNECTED in status.metadata.labels);
+    (isGivenUp && hasFailed ? excused : down).push(status);
   }
   // A machine that dies during its removal keeps its slot and its cordon, in case it comes back.
   excused.push(

@@ -36,6 +36,7 @@ import {
 import { advised, type Operation, refusal, writeFor } from "./operation.ts";
 import { findRequest, requestDataWipe, withdrawDataWipe } from "./requests.ts";
 import {
+  describeLeaving,
   isRemovalCancelable,
   scaledDown,
   withoutRemoval,
@@ -69,9 +70,7 @@ function getNode(operation: Operation): Node {
     operation,
     node === undefined
       ? "it is in no cluster"
-      : isRemovalCancelable(node.metadata)
-      ? `it is leaving its cluster; ${advised(operation, "Cancel removal")} keeps it`
-      : "it is leaving its cluster",
+      : describeLeaving(node.metadata, advised(operation, "Cancel removal")),
   );
 }
 

@@ -36,7 +36,7 @@ import { findHold, listInactivePauses } from "../../../resources/maintenance/hol
 import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import { advised, type Operation, refusal, withOverride, writeFor } from "./operation.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
-import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
+import { describeLeaving, hasRemovalStarted } from "../../../resources/cluster/node_removal.ts";
 import { describeDisk } from "../../../resources/machine/disks.ts";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
 
@@ -53,12 +53,19 @@ export function findRequest(
   return request?.metadata.phase === "running" ? request : undefined;
 }
 
+/** Refuses a machine that is in no cluster, or whose removal is final. */
 function requireMember(operation: Operation): void {
-  const { state, id } = operation;
-  const member = peekResource(state, ClusterMachine, id)?.metadata;
-  if (member === undefined) throw refusal(operation, "it is in no cluster");
-  if (isBeingRemoved(member, peekResource(state, MachineSetNode, id)?.metadata)) {
-    throw refusal(operation, "it is leaving its cluster");
+  const phase = peekResource(operation.state, ClusterMachine, operation.id)?.metadata.phase;
+  if (phase === undefined) throw refusal(operation, "it is in no cluster");
+  if (phase !== "running") throw refusal(operation, "it is leaving its cluster");
+}
+
+/** Also refuses a machine whose removal has started. */
+function requireStaying(operation: Operation): void {
+  requireMember(operation);
+  const node = peekResource(operation.state, MachineSetNode, operation.id)?.metadata;
+  if (hasRemovalStarted(node)) {
+    throw refusal(operation, describeLeaving(node, advised(operation, "Cancel removal")));
   }
 }
 
@@ -69,7 +76,7 @@ export async function putRequest(
   fields: RequestFields,
 ): Promise<void> {
   const { state, id, cluster = "" } = operation;
-  requireMember(operation);
+  requireStaying(operation);
   const stored = findRequest(operation);
   const isSame = stored?.spec.purpose === purpose;
   if (stored?.spec.outOfService && !fields.outOfService) {
@@ -143,8 +150,13 @@ export async function cancelReboot(operation: Operation): Promise<string[]> {
     : [];
 }
 
-/** The machine's node. Refuses if it has none. */
+/** The node of a machine that stays in its cluster. Refuses if it has none. */
 export async function findNode(operation: Operation): Promise<NodeReference> {
+  requireStaying(operation);
+  return await findMemberNode(operation);
+}
+
+async function findMemberNode(operation: Operation): Promise<NodeReference> {
   const { state, id } = operation;
   requireMember(operation);
   const name = peekResource(state, ClusterMachineIdentity, id)?.spec.nodename;
@@ -160,13 +172,14 @@ function requireUndisturbed(operation: Operation): void {
   const { purpose, step } = peekResource(operation.state, MachineDisruption, operation.id)?.spec ??
     {};
   if (purpose === undefined || purpose === Purpose.DRAIN || step === Step.QUEUED) return;
+  if (purpose === Purpose.REMOVAL) requireStaying(operation);
   const name = purpose === Purpose.CONFIG ? "configuration change" : Purpose[purpose].toLowerCase();
   throw refusal(operation, `its ${name} is in progress; try again when that has finished`);
 }
 
 async function setUnschedulable(operation: Operation, isUnschedulable: boolean): Promise<string> {
   const { kubernetes, authorizer, call, id, dryRun } = operation;
-  const { cluster, name } = await findNode(operation);
+  const { cluster, name } = await findMemberNode(operation);
   requireUndisturbed(operation);
   if (dryRun) return name;
   authorizer.audit(call, authorizer.principalOf(call), {

@@ -3,7 +3,7 @@
 
 /** A restored server continues nothing by itself, and counts the cordons that it finds. @module */
 
-import { doesNotMatch, match, rejects } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, match, rejects } from "node:assert/strict";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { MINUTE_MS } from "../world/site.ts";
 
@@ -68,6 +68,37 @@ for (const verb of ["uncordon", "cordon"]) {
     doesNotMatch(await fixture.ctl("explain one"), /restored/);
   });
 }
+
+/** Restores a backup, since which these workers were cordoned, and removes two workers. */
+async function removeAfterCordons(fixture: Fixture, cordoned: string[]): Promise<void> {
+  const restore = fixture.backUpServer();
+  for (const name of cordoned) await fixture.ctl(`machine cordon ${name}`);
+  await restore();
+  await fixture.wait(1);
+  fixture.blockDrain("worker-1", "worker-2");
+  await fixture.remove("worker-1");
+  await fixture.remove("worker-2");
+  await fixture.ctl("rollout resume one");
+  await fixture.wait(2);
+}
+
+Deno.test("an unknown cordon uses the budget until the removal of its machine takes it over", async () => {
+  await using fixture = await startFixture({ ...SMALL, workers: 3 });
+  await removeAfterCordons(fixture, ["worker-2"]);
+  deepStrictEqual(fixture.site.calls.to(fixture.machine("worker-1"), "cordon"), []);
+  doesNotMatch(await fixture.ctl("explain one"), /restored/);
+  match(await fixture.refused("machine uncordon worker-2"), /leaving[^]*--cancel/);
+});
+
+Deno.test("a person can lift the unknown cordon of a machine whose removal waits", async () => {
+  await using fixture = await startFixture({ ...SMALL, workers: 3 });
+  await removeAfterCordons(fixture, ["worker-1", "worker-2"]);
+  match(await fixture.ctl("explain one"), /batuta ctl machine uncordon /);
+  await fixture.ctl("machine uncordon worker-1");
+  const { site } = fixture;
+  const isDrained = () => site.waitCodes.includes("DrainBlockedByPDB");
+  await site.until("a drain begins", isDrained, 3 * MINUTE_MS);
+});
 
 Deno.test("no file of maintenance windows ends the pause of a restore, nor does a deletion", async () => {
   await using fixture = await startFixture(SMALL);
