@@ -31,7 +31,7 @@ import {
   readMaintenance,
   storeControls,
 } from "./rollout_maintenance.ts";
-import { setLock } from "./rollout_skip.ts";
+import { requireStaying, setLock } from "./rollout_skip.ts";
 import {
   hasFailed,
   isUnended,
@@ -55,6 +55,7 @@ export function expandResume(context: VerbContext, target: Target): Expansion {
   }
   if (context.request.now) return startNow(context, target);
   if (target.kind === "machine") {
+    requireStaying(context, target);
     return setLock(target, undefined, `Lets ${target.name} get changes again.`);
   }
   if (target.kind === "rollouts") return resumeRollouts(context, target);

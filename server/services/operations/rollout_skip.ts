@@ -6,7 +6,9 @@ import { ctl } from "../../../lib/base/shell.ts";
 import { draftOf } from "../../../lib/cosi/typed.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
+import { describeLeaving } from "../../../resources/cluster/node_removal.ts";
 import { ANNOTATION_MACHINE_LOCKED } from "../../../resources/labels.ts";
+import { commandOfButton } from "../../../resources/machine/operation_buttons.ts";
 import { skipNoteOf } from "../../../resources/maintenance/skips.ts";
 import { isFailing } from "../../../resources/rollout/machine_rollouts.ts";
 import { describeRollout } from "../../../controllers/shared/recorded_rollouts.ts";
@@ -26,6 +28,7 @@ export function expandSkip(context: VerbContext, target: Target): Expansion {
       "invalidArgument",
     );
   }
+  requireStaying(context, target);
   const { node: { metadata }, name } = target;
   if (isControlPlane(metadata)) {
     const undo = ctl("rollout", "undo", target.cluster.metadata.id);
@@ -45,6 +48,16 @@ export function expandSkip(context: VerbContext, target: Target): Expansion {
     ` Another machine then gets ${describeRollout(each)}, which has failed.`
   ).join("");
   return setLock(target, note, `Rollouts go on without ${name}, until "${resume}".${retried}`);
+}
+
+/** Refuses a machine that is being removed, whose lock cannot change. */
+export function requireStaying(
+  context: VerbContext,
+  { node: { metadata }, name }: MachineTarget,
+): void {
+  if (metadata.phase === "running") return;
+  const leaving = describeLeaving(metadata, `"${commandOfButton("Cancel removal", name)}"`);
+  throw refuse(context, `${leaving}. Rollouts go on without it once its removal has started`);
 }
 
 /** Locks a worker with a note, or without one unlocks it. */

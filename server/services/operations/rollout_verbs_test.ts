@@ -3,10 +3,13 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
 import { listResources, putResource } from "../../../lib/cosi/typed.ts";
 import { RolloutOperationSchema } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { ANNOTATION_MAY_LEAVE, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { listHolds } from "../../../resources/maintenance/hold.ts";
 import { ClusterRiskStatus, RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import { ROLLOUT_VERBS } from "../../../resources/rollout/verbs.ts";
@@ -76,6 +79,19 @@ Deno.test("a verb refuses an unclear request", async () => {
   await rejects(site.verb({ verb: "pause", target: "a", reason: "a\nb" }), /one line/);
   await rejects(site.verb({ verb: "undo", all: true }), /only pause and resume/);
   await rejects(site.verb({ verb: "undo", target: "a" }), /has no rollout/);
+});
+
+Deno.test("skip and resume say that a machine is leaving, and what keeps it", async () => {
+  await using site = await start();
+  const labels = { [LABEL_CLUSTER]: "a" };
+  for (const [id, annotations] of [["w1", {}], ["w2", { [ANNOTATION_MAY_LEAVE]: "" }]] as const) {
+    await putResource(site.state, MachineSetNode, { id, labels, annotations, spec: {} });
+    await site.state.teardown(refOf(MachineSetNode, id));
+  }
+  for (const verb of ["skip", "resume"]) {
+    await rejects(site.verb({ verb, target: "w1" }), /is leaving.*machine wipe w1 --cancel" keeps/);
+    await rejects(site.verb({ verb, target: "w2" }), /is leaving.*can no longer be canceled/);
+  }
 });
 
 Deno.test("approving a cluster accepts no loss of data", async () => {

@@ -20,6 +20,7 @@ import { commandOfVerb, type VerbRequest } from "../../../resources/rollout/verb
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import type { ProgressFacts } from "./operation.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isUndoing } from "./configs.ts";
 import { type Remedy, RemedySchema } from "../../../proto/gen/batuta/view_pb.ts";
 import { listRemedies } from "../remedies/list.ts";
@@ -146,6 +147,7 @@ function listSkips({ view }: ProgressFacts, { kind, machines }: Operation): Draf
     !isControlPlane && ["applying", "verifying", "failed"].includes(phase)
   )
     .filter(({ id }) => isDisconnected(id))
+    .filter(({ id }) => view(MachineSetNode).get(id)?.metadata.phase !== "tearingDown")
     .map(({ id, name }) => ({
       ...verbAction("skip", `Skip ${name}`, { verb: "skip", target: id }),
       targets: [id],

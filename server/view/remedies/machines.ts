@@ -5,6 +5,7 @@
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
@@ -18,7 +19,10 @@ import {
   LABEL_NODE_NAME,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
+import { BOOT_TIMEOUT_MS } from "../../../resources/machine/machine_state.ts";
+import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { subcommandToEndDrain } from "../../../resources/maintenance/drains.ts";
+import { outOfServiceOf } from "../../../resources/maintenance/out_of_service.ts";
 import {
   commandRemedy,
   type Loss,
@@ -181,7 +185,8 @@ export function skipWorkers({ reader, machines, cluster }: Situation): Remedy[] 
   const workers = machines.filter(isDown).filter(({ flags }) =>
     !(flags & (MachineFlag.CONTROL_PLANE | MachineFlag.LOCKED))
   )
-    .filter(({ id }) => !peekResource(reader, ClusterMachineStatus, id)?.spec.isRemoved);
+    .filter(({ id }) => !peekResource(reader, ClusterMachineStatus, id)?.spec.isRemoved)
+    .filter(({ id }) => peekResource(reader, MachineSetNode, id)?.metadata.phase !== "tearingDown");
   if (workers.length === 0) return [];
   const skipped = new Set(machines.map(({ id }) => id));
   const hasQueue = listResources(reader, MachineRolloutStatus, { [LABEL_CLUSTER]: cluster })
@@ -213,12 +218,23 @@ export function endDrains({ reader, machines }: Situation): Remedy[] {
   const drained = machines.filter(({ flags }) =>
     flags & (MachineFlag.DRAIN_REQUESTED | MachineFlag.OUT_OF_SERVICE)
   );
-  const commands = drained.slice(0, MAX_COMMANDS).map((machine) => {
+  const commands = drained.slice(0, MAX_COMMANDS).flatMap((machine) => {
+    if (outOfServiceOf(peekResource(reader, DisruptionRequest, machine.id))?.isReturning) {
+      return isConnected(machine) ? awaitReturn(machine) : [];
+    }
     const subcommand = subcommandToEndDrain(peekResource(reader, ClusterMachineStatus, machine.id));
     const description = `Let ${namesOf(machine)} run pods again, when its maintenance is over.`;
     return commandRemedy(description, ["machine", subcommand, machine.id], NO_LOSS, [machine]);
   });
   return [...powerOn({ reader, machines: drained }), ...commands];
+}
+
+/** A machine that a user has returned to service needs no second command. */
+function awaitReturn(machine: Row): Remedy {
+  const description = `Wait until ${namesOf(machine)} is ready. If it is not ${
+    BOOT_TIMEOUT_MS / 60_000
+  } minutes after its return to service, it counts as a fault, and its remedies are listed here.`;
+  return manualRemedy(description, "manual", NO_LOSS, [machine]);
 }
 
 /** Confirms the new UUID of a member. */
