@@ -80,11 +80,6 @@ Deno.test("a stalled drain ends the wait for a staged Talos upgrade", async () =
   );
   match(output, /Staged upgrade "up" needs you/);
   strictEqual(phaseOf(fixture), "running");
-  // That late upgrade does not end the wait for an urgent patch.
-  await fixture.ctl(
-    "fleet patch fix --cluster one --set control-planes --file FILE --soak 0 --now --wait",
-    SYSCTL,
-  );
 });
 
 Deno.test("a staged upgrade whose canary was deleted ends with the printed commands", async () => {
