@@ -18,7 +18,7 @@ import {
   ClusterMaintenanceSpecSchema as Schema,
 } from "../../../proto/gen/batuta/maintenance_pb.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { withoutWindows, withWindow } from "../../../resources/maintenance/windows.ts";
+import { withoutWindow, withWindow } from "../../../resources/maintenance/windows.ts";
 import { usageError } from "../../usage.ts";
 import { getCluster } from "../cluster/list.ts";
 import type { ConfirmOptions } from "../confirm.ts";
@@ -48,7 +48,11 @@ export type MaintenanceOptions =
   & OutputOptions;
 
 type Fields = Omit<Spec, "$typeName" | "$unknown">;
-type Change = (fields: Fields, options: MaintenanceSettings) => MessageInitShape<typeof Schema>;
+type Change = (
+  fields: Fields,
+  options: MaintenanceSettings,
+  cluster: string,
+) => MessageInitShape<typeof Schema>;
 
 function fromNow(ms: number) {
   return timestampFromMs(Date.now() + Math.round(ms));
@@ -64,12 +68,12 @@ const CHANGES = {
     const ms = readWait("--for", length);
     return ms === 0 ? fields : { ...fields, openUntil: fromNow(ms) };
   },
-  delete: (fields, { cron, all }) => {
+  delete: (fields, { cron, all }, cluster) => {
     if (all === true) return { ...fields, windows: [] };
     if (cron === undefined) {
-      throw usageError("select the maintenance windows with --cron, or pass --all");
+      throw usageError("select a maintenance window with --cron, or pass --all");
     }
-    return { ...fields, windows: withoutWindows(fields.windows, cron) };
+    return { ...fields, windows: withoutWindow(cluster, fields.windows, cron) };
   },
 } satisfies Record<string, Change>;
 
@@ -88,7 +92,7 @@ export async function runMaintenance(
       requireText(options.output, "--dry-run");
       const stored = await findResource(state, ClusterMaintenance, cluster);
       const { $typeName: _, ...fields } = stored?.spec ?? create(Schema);
-      const spec = CHANGES[change](fields, options);
+      const spec = CHANGES[change](fields, options, cluster);
       const write = writeOf(ClusterMaintenance, cluster, { ...stored?.metadata, spec });
       return await planDryRun(
         channel,
@@ -99,7 +103,7 @@ export async function runMaintenance(
     const written = await updateMaintenance(
       state,
       cluster,
-      (fields) => CHANGES[change](fields, options),
+      (fields) => CHANGES[change](fields, options, cluster),
       (draft) =>
         confirmChanges(channel, [applyChange(draft)], "Let the changes start?", {
           ...options,

@@ -39,7 +39,7 @@ export function windowCommand(): CommandUnknownOpts {
       .addOption(dryRunOption())
       .action(run("open")),
     onCluster("delete", "delete maintenance windows; without any, operations can start at any time")
-      .option("--cron <expression>", "delete the maintenance windows with this cron expression")
+      .option("--cron <expression>", "delete the maintenance window with this cron expression")
       .addOption(new Option("--all", "delete all windows").conflicts("cron"))
       .addOption(dryRunOption())
       .action(run("delete")),

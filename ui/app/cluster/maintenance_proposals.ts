@@ -82,7 +82,7 @@ export function windowAddition(id: string, window: Window): Proposal {
   });
 }
 
-/** Removes one window. `ctl cluster window delete` would remove all with its cron expression. */
+/** Removes one window. `ctl cluster window delete` cannot tell those with one schedule apart. */
 export function windowRemoval(id: string, window: Window): Proposal {
   return proposalOf(`Remove a window of ${id}`, id, undefined, (fields) => {
     const at = indexOfWindow(fields.windows, window);
