@@ -32,5 +32,5 @@ export function certificatesCheck(
       blocksJoins: first.isForMachines,
     };
   };
-  return { everyMs: 60_000, rounds: 3, run };
+  return { everyMs: 60_000, rounds: 3, mayBlockJoins: true, run };
 }

@@ -7,6 +7,7 @@ import type { Fault } from "../../controllers/fleet/system/server_fault.ts";
 import { alignedPauseMs, type Clock } from "../../lib/base/clock.ts";
 import type { Observation } from "../../lib/cosi/observation.ts";
 import { MessageQueue } from "../../lib/rpc/stream/message_queue.ts";
+import { ClusterReason } from "../../resources/reasons/cluster.ts";
 
 /** Looks for one kind of fault. */
 export interface SelfCheck {
@@ -14,6 +15,8 @@ export interface SelfCheck {
   readonly everyMs: number;
   /** A fault is reported when this many rounds in a row have found it. */
   readonly rounds: number;
+  /** Its fault can block joins, so after a start, reboots wait until it has passed or reported one. */
+  readonly mayBlockJoins?: boolean;
   /** `unknown` ends no reported fault. After it, as after a fault, the next round checks again. */
   run(signal: AbortSignal): Verdict | Promise<Verdict>;
 }
@@ -26,6 +29,12 @@ export const ROUND_MS = 10_000;
 
 const JUMP_MS = 60_000;
 
+const UNCHECKED: Fault = {
+  reason: ClusterReason.WaitingForDependency("the server to check its DNS name and certificate"),
+  machines: [],
+  blocksJoins: true,
+};
+
 /** Runs each check in a loop of its own, because a lookup may hang. */
 export async function* observeFaults(
   checks: readonly SelfCheck[],
@@ -35,8 +44,15 @@ export async function* observeFaults(
   const stop = new AbortController();
   const until = AbortSignal.any([signal, stop.signal]);
   const changes = new MessageQueue<Observation<Fault>>({});
+  const unchecked = new Set(checks.filter(({ mayBlockJoins }) => mayBlockJoins));
+  const id = UNCHECKED.reason.code;
+  if (unchecked.size > 0) changes.push({ kind: "observed", id, value: UNCHECKED });
   changes.push({ kind: "complete" });
-  Promise.all(checks.map((check) => repeat(check, clock, until, (each) => changes.push(each))))
+  const run = (check: SelfCheck): Promise<void> =>
+    repeat(check, clock, until, (each) => changes.push(each), () => {
+      if (unchecked.delete(check) && unchecked.size === 0) changes.push({ kind: "gone", id });
+    });
+  Promise.all(checks.map(run))
     .then(() => changes.end(), (error) => changes.fail(error));
   try {
     yield* changes;
@@ -50,6 +66,7 @@ async function repeat(
   clock: Clock,
   signal: AbortSignal,
   report: (change: Observation<Fault>) => void,
+  onDecided: () => void,
 ): Promise<void> {
   let reported: Fault | undefined;
   let failures = 0;
@@ -65,6 +82,8 @@ async function repeat(
       report({ kind: "observed", id: found.reason.code, value: found });
     }
     if (reported && !found) report({ kind: "gone", id: reported.reason.code });
+    // A fault counts a round after its report, so that it is stored before the other hold ends.
+    if (verdict === "passed" || reported) onDecided();
     reported = found;
     await pause(verdict === "passed" ? check.everyMs : ROUND_MS, clock, signal);
   }

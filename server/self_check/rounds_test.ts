@@ -2,13 +2,16 @@
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import type { Clock } from "../../lib/base/clock.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import { ServerReason } from "../../resources/reasons/server.ts";
+import { ResolvedName } from "../../resources/system/server.ts";
 import { certificatesCheck } from "./certificates.ts";
-import { namesCheck } from "./names.ts";
+import { namesChecks } from "./names.ts";
 import { observeFaults, type SelfCheck, type Verdict } from "./rounds.ts";
 import { Fleet, verdictOf } from "./testing.ts";
 
 const MINUTE_MS = 60_000;
+const [HELD, RELEASED] = ["observed WaitingForDependency", "gone WaitingForDependency"];
 
 function observe(clock: Clock, ...checks: SelfCheck[]) {
   const [stop, seen] = [new AbortController(), [] as string[]];
@@ -33,8 +36,9 @@ Deno.test("a name is reported once it keeps failing, unless it has never resolve
   const lookup = (name: string) =>
     known.has(name) && failures-- <= 0 ? Promise.resolve() : Promise.reject(new Error("NXDOMAIN"));
   const hosts = ["internal.example", "Join.example"];
-  await using faults = observe(clock, namesCheck(state, hosts, lookup));
+  await using faults = observe(clock, ...namesChecks(state, hosts, lookup));
   await clock.pass(MINUTE_MS);
+  deepStrictEqual(faults.seen.splice(0), [HELD, RELEASED]);
   failures = 2;
   await clock.pass(5 * MINUTE_MS);
   strictEqual(faults.seen.length, 0);
@@ -42,12 +46,39 @@ Deno.test("a name is reported once it keeps failing, unless it has never resolve
   await clock.pass(5 * MINUTE_MS);
   // The next process knows the name too.
   match(
-    await verdictOf(namesCheck(state, hosts, lookup)),
+    await verdictOf(namesChecks(state, hosts, lookup)[0]),
     /join\.example no longer .*\[a] blocks joins/,
   );
   known.add("join.example");
   await clock.pass(15_000);
   deepStrictEqual(faults.seen, ["observed ServerNameNotResolved", "gone ServerNameNotResolved"]);
+});
+
+Deno.test("after a start, reboots wait until a known name resolves, or is reported", async () => {
+  for (const failures of [1, Infinity]) {
+    const { state, clock } = new Fleet();
+    await putResource(state, ResolvedName, { id: "join.example", spec: {} });
+    let left = failures;
+    const lookup = () => left-- > 0 ? Promise.reject(new Error("NXDOMAIN")) : Promise.resolve();
+    await using faults = observe(clock, ...namesChecks(state, ["join.example"], lookup));
+    await clock.pass(1);
+    deepStrictEqual(faults.seen.splice(0), [HELD]);
+    await clock.pass(MINUTE_MS);
+    const reported = failures === 1 ? [] : ["observed ServerNameNotResolved"];
+    deepStrictEqual(faults.seen, [...reported, RELEASED]);
+  }
+});
+
+Deno.test("a hanging lookup of a name that never resolved holds no reboot", async () => {
+  const { state, clock } = new Fleet();
+  await putResource(state, ResolvedName, { id: "known.example", spec: {} });
+  const timeout = Promise.withResolvers<void>();
+  const lookup = (name: string) => name === "known.example" ? Promise.resolve() : timeout.promise;
+  const hosts = ["air-gapped.example", "known.example"];
+  await using faults = observe(clock, ...namesChecks(state, hosts, lookup));
+  await clock.pass(1);
+  timeout.reject(new Error("EAI_AGAIN"));
+  deepStrictEqual(faults.seen, [HELD, RELEASED]);
 });
 
 Deno.test("a reported fault stays while its check cannot tell, and ends when it passes", async () => {

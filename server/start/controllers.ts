@@ -28,6 +28,7 @@ import { Link } from "../../resources/link/link.ts";
 import { MachineStatus } from "../../resources/machine/machine.ts";
 import { MaintenanceTask } from "../../resources/machine/maintenance_task.ts";
 import { ENGINE_STATUS_TYPES } from "./engine_status.ts";
+import { ServerFault } from "../../resources/system/server.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { connectImageFactory } from "../api/schematics.ts";
 import { readInstallerVersion } from "../services/bundles/installer_version.ts";
@@ -81,7 +82,8 @@ const RESYNC_DELAY = { leastMs: 60_000, perMachineMs: 50 };
 
 function startupOf(machines: number, isBusy: () => boolean): StartupOptions | undefined {
   const maxMs = Math.max(RESYNC_DELAY.leastMs, machines * RESYNC_DELAY.perMachineMs);
-  return machines < LARGE_FLEET ? undefined : { isBusy, maxMs, restored: [TalosSessionStatus] };
+  const restored = [TalosSessionStatus, ServerFault];
+  return machines < LARGE_FLEET ? undefined : { isBusy, maxMs, restored };
 }
 
 function serviceAccountKeys(

@@ -12,7 +12,7 @@ import { formerJoinPorts } from "../config/former_urls.ts";
 import { endOf } from "../metrics/expiries.ts";
 import { certificatesCheck } from "../self_check/certificates.ts";
 import { clockCheck } from "../self_check/clock.ts";
-import { namesCheck } from "../self_check/names.ts";
+import { namesChecks } from "../self_check/names.ts";
 import { observeFaults } from "../self_check/rounds.ts";
 import { siteCheck, wireguardCheck } from "../self_check/tunnels.ts";
 import type { Context } from "./context.ts";
@@ -43,7 +43,7 @@ export function selfChecks(
   ];
   const checks = [
     ...config.wireguard.enabled ? ofTunnels : [],
-    namesCheck(state, hosts, lookup),
+    ...namesChecks(state, hosts, lookup),
     certificatesCheck(state, listCertificates, clock.nowMs),
   ];
   return ({ signal }) => observeFaults(checks, clock, signal);
