@@ -52,7 +52,7 @@ export type Generated = { readonly data: Uint8Array } | { readonly error: string
 };
 
 /** Each step writes its output for one machine into the overlay. */
-export interface Configs extends Pick<ConfigSources, "patchText"> {
+export interface Configs extends ConfigSources {
   /** The types that any step reads. */
   readonly sourceTypes: readonly ResourceType[];
   /** Equal for two machines, or for one machine in two states, that get the same configuration. */
@@ -75,6 +75,7 @@ export function createConfigs({ installImages, patchText }: ConfigSources): Conf
   const [collect, generate] = [stepOf(controllers.patches), stepOf(controllers.config)];
   const [pin, list] = [stepOf(controllers.pin), stepOf(clusterEndpointController())];
   return {
+    installImages,
     patchText,
     sourceTypes: [
       ...new Set(

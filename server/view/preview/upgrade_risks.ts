@@ -12,6 +12,7 @@ import {
   type ImageSettings,
   settingsKey,
 } from "../../../controllers/config/image/image_settings.ts";
+import type { RunningImage } from "../../../controllers/config/image/running_image.ts";
 import { driftRisk } from "../../../controllers/safety/config_risk/drift.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { keptArguments } from "../../../resources/talos/kernel_arguments.ts";
@@ -131,11 +132,16 @@ function predictSchematic(
     stored?.spec.schematicId !== running.schematic || returnsToOriginal ||
     earlier.schematic !== requested.schematic
   ) return undefined;
+  const text = requestedSchematic(running, requested);
+  return rejoinSchematic(text, joinArgs) ?? text;
+}
+
+/** The running schematic with the requested overlay, kernel arguments and extensions. */
+export function requestedSchematic(running: RunningImage, requested: ImageSettings): string {
   const { args, extensions } = schematicParts(running.text);
-  const text = changeSchematic(
+  return changeSchematic(
     changeOverlay(running.text, requested.overlay),
     requested.args ? [...requested.args, ...keptArguments(args, requested.args)] : args,
     requested.extensions ?? (running.schematic === "" ? running.extensions : extensions),
   );
-  return rejoinSchematic(text, joinArgs) ?? text;
 }
