@@ -6,7 +6,7 @@
  * @module
  */
 
-import { formatError } from "../../../lib/base/errors.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { one, readInputs } from "../../../lib/cosi/inputs.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
@@ -24,6 +24,11 @@ interface Pull {
   readonly target: TalosTarget | undefined;
 }
 
+interface Failure {
+  readonly error: string;
+  readonly isImageMissing: boolean;
+}
+
 /** Concurrent pulls in one cluster. Its machines often share an uplink. */
 const AT_ONCE = 8;
 
@@ -36,12 +41,12 @@ export function imagePullStatusController({ kubernetesCalls }: {
   const failureOf = async (
     { target, image, isKubelet }: Pull,
     signal: AbortSignal,
-  ): Promise<string> =>
+  ): Promise<Failure | undefined> =>
     target === undefined
-      ? "the machine is gone"
+      ? { error: "the machine is gone", isImageMissing: false }
       : await kubernetesCalls.pullImage(target, image, isKubelet, signal).then(
-        () => "",
-        formatError,
+        () => undefined,
+        (error) => ({ error: formatError(error), isImageMissing: codeOf(error) === "notFound" }),
       );
   return defineController({
     name: "kubernetes.ImagePullStatusController",
@@ -91,12 +96,13 @@ export function imagePullStatusController({ kubernetesCalls }: {
     act: async (_request, pulls, { facts: { done }, signal }) => {
       const failures = await Promise.all(pulls.map((pull) => failureOf(pull, signal)));
       signal.throwIfAborted();
-      const failed = failures.findIndex((failure) => failure !== "");
+      const failed = failures.findIndex((failure) => failure !== undefined);
       return {
         processedCount: done + (failed < 0 ? pulls.length : failed),
         lastProcessedNode: pulls.at(failed)?.node ?? "",
         lastProcessedImage: pulls.at(failed)?.image ?? "",
-        lastProcessedError: failures.at(failed)?.slice(0, 500) ?? "",
+        lastProcessedError: failures.at(failed)?.error.slice(0, 500) ?? "",
+        isImageMissing: failures.at(failed)?.isImageMissing ?? false,
       };
     },
   });

@@ -22,9 +22,6 @@ import {
 import type { Row } from "../fleet/row.ts";
 import { namesOf, type Situation } from "./situation.ts";
 
-/** A registry's answer for a version that it lacks, which no repair of the way to it ends. */
-const NO_SUCH_IMAGE = /not found|no such image|manifest unknown/i;
-
 /** The newer version to which another tool has upgraded one of the machines. */
 function findExternal({ reader, machines }: Situation) {
   return machines.flatMap((machine) => {
@@ -77,8 +74,8 @@ export function retryUpgrade(situation: Situation, { description }: DeclaredReme
 
 /** For a Kubernetes upgrade whose images cannot be pulled. */
 export function repairRegistry({ reader, cluster }: Situation): Remedy[] {
-  const error = peekResource(reader, ImagePullStatus, cluster)?.spec.lastProcessedError;
-  if (!error || NO_SUCH_IMAGE.test(error)) return [];
+  const pull = peekResource(reader, ImagePullStatus, cluster)?.spec;
+  if (!pull?.lastProcessedError || pull.isImageMissing) return [];
   const description = "Repair the registry or its mirror, its credentials, or the network and " +
     "DNS on the way to it. Batuta retries the pull, and then continues the upgrade.";
   return [manualRemedy(description, "fixRegistry", NO_LOSS)];

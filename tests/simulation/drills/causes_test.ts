@@ -154,7 +154,7 @@ Deno.test("a control plane with a new, empty disk is installed again", async () 
 });
 
 drill("the registry is down in a Kubernetes upgrade", async (fixture) => {
-  fixture.world.registryError = "connection refused";
+  fixture.world.registryError = "proxyconnect tcp: host not found";
   fixture.repairs.set("fixRegistry", () => (fixture.world.registryError = "") === "");
   await fixture.ctl("cluster upgrade one --kubernetes 1.35.1 --no-wait");
   fixture.requireInTheEnd(
