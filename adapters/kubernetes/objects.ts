@@ -166,6 +166,14 @@ export function readNode(object: Tree): KubernetesNode {
   };
 }
 
+/**
+ * Whether a node's kubelet finds no network plugin. Only the message of the Ready condition says
+ * so: its reason is `KubeletNotReady` for every cause, and `NetworkUnavailable` is set by others.
+ */
+export function lacksCni({ reason }: Pick<KubernetesNode, "reason">): boolean {
+  return reason.includes("NetworkPluginNotReady");
+}
+
 /** Reads a pod. */
 export function readPod(object: Tree): KubernetesPod {
   const metadata = asTree(object.metadata);

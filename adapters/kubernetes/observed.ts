@@ -12,6 +12,7 @@ import {
   asText,
   asTree,
   asTrees,
+  lacksCni,
   readLabels,
   readNode,
   readPressure,
@@ -85,14 +86,14 @@ function countOf(quantity: string): number | undefined {
 export const NODES: WatchedCollection<ObservedNode> = {
   path: "/api/v1/nodes?",
   read: (object) => {
-    const { name, kubeletVersion, isReady, reason: readiness } = readNode(object);
+    const { name, kubeletVersion, isReady, reason } = readNode(object);
     const { status, lastTransitionTime } = readinessOf(object);
     const pressure = readPressure(object);
     return {
       name,
       version: versionOfImage(`:${kubeletVersion}`) ?? "",
       isReady,
-      ...readiness.includes("NetworkPluginNotReady") && { lacksCni: true },
+      ...lacksCni({ reason }) && { lacksCni: true },
       ...pressure.length > 0 && { pressure },
       silentSinceMs: status === "Unknown" && Date.parse(asText(lastTransitionTime)) || undefined,
       skipsAudit:

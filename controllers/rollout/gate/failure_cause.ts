@@ -2,6 +2,7 @@
 
 /** Classifies the evidence about a machine that is not ready, so that its advice fits the cause. @module */
 
+import { lacksCni } from "../../../adapters/kubernetes/objects.ts";
 import { MachineDiagnosisSpec_Cause as Cause } from "../../../proto/gen/batuta/incident_pb.ts";
 import type { Evidence, Finding } from "../../safety/evidence/checks.ts";
 
@@ -20,7 +21,7 @@ export interface FailingComponent {
 /** Whether the node's only fault is that its kubelet finds no network plugin. */
 export function lacksNetwork({ node }: Evidence, findings: readonly Finding[]): boolean {
   return findings.every(({ check }) => check === "node") && typeof node === "object" &&
-    node.reason.includes("NetworkPluginNotReady");
+    lacksCni(node);
 }
 
 /** The cause that the evidence shows, if any. */
