@@ -1275,7 +1275,7 @@ export interface Schemas {
   "specs.ImageFactoryAuthSpec": { username: string; password: string };
   "specs.ImagePullRequestSpec": { nodeImageList: Schemas["specs.ImagePullRequestSpec.NodeImageList"][] };
   "specs.ImagePullRequestSpec.NodeImageList": { node: string; images: string[] };
-  "specs.ImagePullStatusSpec": { lastProcessedNode: string; lastProcessedImage: string; lastProcessedError: string; processedCount: number; totalCount: number; requestVersion: string };
+  "specs.ImagePullStatusSpec": { lastProcessedNode: string; lastProcessedImage: string; lastProcessedError: string; processedCount: number; totalCount: number; requestVersion: string; isImageMissing: boolean };
   "specs.InfraMachineBMCConfigSpec": { ipmi?: Schemas["specs.InfraMachineBMCConfigSpec.IPMI"]; api?: Schemas["specs.InfraMachineBMCConfigSpec.API"] };
   "specs.InfraMachineBMCConfigSpec.API": { address: string };
   "specs.InfraMachineBMCConfigSpec.IPMI": { address: string; port: number; username: string; password: string };
