@@ -80,6 +80,12 @@ Deno.test("a stalled drain ends the wait for a staged Talos upgrade", async () =
   );
   match(output, /Staged upgrade "up" needs you/);
   strictEqual(phaseOf(fixture), "running");
+  // That late upgrade neither holds an urgent patch, nor ends the wait for it.
+  await fixture.ctl(
+    "fleet patch fix --cluster one --set workers --file FILE --soak 0 --now --wait",
+    SYSCTL,
+  );
+  strictEqual(fixture.site.workers.every(has("suspect")), true);
 });
 
 Deno.test("a staged upgrade whose canary was deleted ends with the printed commands", async () => {
