@@ -2,14 +2,17 @@
 
 // A few seeds of the simulations of a cluster's life. "deno task simulate NAME" runs more.
 
-import { deepStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { nextTick } from "../../lib/base/tick.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { parseContract } from "../../talos/config/contract.ts";
+import { generateBundle } from "../../talos/config/secrets/bundle.ts";
 import { simulateClusters } from "./clusters/life.ts";
 import { MembershipOracle } from "./clusters/oracle.ts";
 import { NO_ANSWER } from "./server/network.ts";
 import { simulateSeeds } from "./simulate.ts";
 import { plugIn, startCluster } from "./world/cluster.ts";
-import { MINUTE_MS } from "./world/site.ts";
+import { MINUTE_MS, RolloutSite } from "./world/site.ts";
 
 /** Lets 10 ms of real time pass at each reading of the clock, as on a busy host. */
 async function onBusyHost<T>(run: () => Promise<T>): Promise<T> {
@@ -22,6 +25,14 @@ async function onBusyHost<T>(run: () => Promise<T>): Promise<T> {
 Deno.test("the cluster simulation repeats for a seed, also on a busy host", async () => {
   const run = () => simulateClusters(3, 20);
   deepStrictEqual(await run(), await onBusyHost(run));
+});
+
+Deno.test("a simulation makes keys and certificates without waiting for another thread", async () => {
+  await using _site = new RolloutSite(1);
+  const bundle = generateBundle({ contract: parseContract("v1.6"), nowMs: Date.now() });
+  const first = await Promise.race([bundle.then(() => "secrets"), nextTick()]);
+  await bundle;
+  strictEqual(first, "secrets");
 });
 
 Deno.test("clusters converge, start etcd once, keep its quorum and leave nothing behind", () =>

@@ -66,8 +66,6 @@ export async function simulateClusters(seed: number, steps = 60): Promise<Simula
   await using site = new RolloutSite(seed);
   const { world, user } = site;
   site.extraControllers = [BOOTSTRAP];
-  // A new cluster signs certificates while its other controllers work.
-  site.crypto.holdsResults = true;
   await configureServer(site, { [LAYOUT.talos]: [LAYOUT.kubernetes] });
   await user.put(MachineClass, "pool", { spec: { matchLabels: ["pool"] } });
   for (let count = 3 + world.chance.below(3); count > 0; count--) plugIn(world);

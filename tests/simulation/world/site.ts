@@ -18,7 +18,7 @@ import { World } from "./world.ts";
 import type { Judge, Network } from "../server/network.ts";
 import { CallLog } from "./calls.ts";
 import { listRolloutControllers, type SimulatedAdapters } from "../server/controllers.ts";
-import { PendingCrypto } from "../server/pending_crypto.ts";
+import { runCryptoInline } from "../server/inline_crypto.ts";
 import { RolloutUser } from "./user.ts";
 import { reportClusters } from "../server/watches.ts";
 import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
@@ -77,7 +77,7 @@ export class RolloutSite implements AsyncDisposable {
   metrics: EngineMetrics = noMetrics;
   /** Hears of the calls of the next server process. */
   judge: Judge;
-  readonly crypto = new PendingCrypto();
+  readonly #crypto = runCryptoInline();
   #restartMs = 0;
   #waits = new Set<string>();
 
@@ -157,7 +157,6 @@ export class RolloutSite implements AsyncDisposable {
       await Promise.all([this.server.adapters.report(this.lateShare), ...reportClusters(world)]);
     }
     await world.clock.tick(ms);
-    await this.crypto.settle();
     this.#noteWaits();
   }
 
@@ -249,7 +248,7 @@ export class RolloutSite implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stopServer();
     await this.world.state.close();
-    this.crypto[Symbol.dispose]();
+    this.#crypto[Symbol.dispose]();
     Reflect.deleteProperty(longLoops, "isSpent");
   }
 }
