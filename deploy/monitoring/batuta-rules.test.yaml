@@ -218,6 +218,29 @@ tests:
             exp_annotations:
               summary: "An operation needs a person: NoInstallDisk."
               runbook_url: docs/operate/alerts.md#batutaactionrequired
+  - name: a restart of the server resolves no alert
+    interval: 1m
+    input_series:
+      - series: batuta_controller_waits{job="batuta",code="NoInstallDisk",severity="actionRequired"}
+        values: 1x20 stale _ _ 1x5 0x20
+      - series: batuta_server_backup_failed{job="batuta"}
+        values: 1x20 stale _ _ 1x5 0x20
+    alert_rule_test:
+      - alertname: BatutaActionRequired
+        eval_time: 23m
+        exp_alerts:
+          - exp_labels: { job: batuta, severity: warning, code: NoInstallDisk }
+            exp_annotations:
+              summary: "An operation needs a person: NoInstallDisk."
+              runbook_url: docs/operate/alerts.md#batutaactionrequired
+      - alertname: BatutaServerBackupFailed
+        eval_time: 26m
+        exp_alerts:
+          - exp_labels: { job: batuta, severity: warning }
+            exp_annotations:
+              summary: "The backups of the Batuta server fail."
+              runbook_url: docs/operate/alerts.md#batutaserverbackupfailed
+      - { alertname: BatutaActionRequired, eval_time: 36m, exp_alerts: [] }
   - interval: 1m
     input_series:
       - series: batuta_machines{job="batuta",state="action_required"}
@@ -443,7 +466,7 @@ tests:
   - interval: 1m
     input_series:
       - series: batuta_staged_upgrades{job="batuta",phase="failed"}
-        values: 0 1x9 0x5
+        values: 0 1x9 0x9
       - series: batuta_staged_upgrades{job="batuta",phase="paused"}
         values: 1x16
     alert_rule_test:
@@ -455,4 +478,4 @@ tests:
             exp_annotations:
               summary: "A staged upgrade has stopped at a failure."
               runbook_url: docs/operate/alerts.md#batutastagedupgradefailed
-      - { alertname: BatutaStagedUpgradeFailed, eval_time: 12m, exp_alerts: [] }
+      - { alertname: BatutaStagedUpgradeFailed, eval_time: 16m, exp_alerts: [] }

@@ -1,4 +1,5 @@
 # Prometheus alert rules for the Batuta server. The name of the scrape job must start with "batuta".
+# keep_firing_for (Prometheus 2.42 or newer) keeps a restart of the server from resolving an alert.
 groups:
   - name: batuta-server
     rules:
@@ -51,6 +52,7 @@ groups:
       - alert: BatutaGitSourceNotSynced
         expr: max by (job, source) (batuta_git_source_synced) == 0
         for: 15m
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "The latest commit of git source {{ $labels.source }} is not applied."
@@ -58,6 +60,7 @@ groups:
       - alert: BatutaNotificationTargetFailing
         expr: max by (job, target) (batuta_notification_target_failing) == 1
         for: 15m
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "Notifications to target {{ $labels.target }} are not delivered."
@@ -65,6 +68,7 @@ groups:
       - alert: BatutaCertificateExpiring
         expr: batuta_expiry_timestamp_seconds{kind="tls_certificate"} - time() < 14 * 86400
         for: 1h
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "The TLS certificate of {{ $labels.instance }} on {{ $labels.name }} expires within 14 days."
@@ -74,6 +78,7 @@ groups:
           min by (job, kind, cluster, name) (batuta_expiry_timestamp_seconds{kind=~"api_ca|cluster_ca"})
           - time() < 90 * 86400
         for: 1h
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: 'The {{ $labels.name }} CA of {{ or $labels.cluster "the server" }} expires within 90 days.'
@@ -83,6 +88,7 @@ groups:
           min by (job, kind, name) (batuta_expiry_timestamp_seconds{kind=~"service_account_key|join_token"})
           - time() < 14 * 86400
         for: 1h
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "The {{ $labels.kind }} {{ $labels.name }} expires within 14 days, or has expired."
@@ -92,6 +98,7 @@ groups:
       - alert: BatutaActionRequired
         expr: sum by (job, code) (batuta_controller_waits{severity="actionRequired"}) > 0
         for: 10m
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "An operation needs a person: {{ $labels.code }}."
@@ -99,6 +106,7 @@ groups:
       - alert: BatutaMachinesNeedAction
         expr: max by (job) (batuta_machines{state="action_required"}) > 0
         for: 15m
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} machines need a person."
@@ -108,6 +116,7 @@ groups:
           max by (job, cluster) (batuta_cluster_kubernetes_api_ready) == 0
           and on (job, cluster) batuta_cluster_state{state="not_ready"}
         for: 10m
+        keep_firing_for: 5m
         labels: { severity: critical }
         annotations:
           summary: "The Kubernetes API of cluster {{ $labels.cluster }} is unreachable."
@@ -126,6 +135,7 @@ groups:
             and on (job, cluster) changes(batuta_cluster_machines{state="healthy"}[20m]) > 0
           )
         for: 20m
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "Cluster {{ $labels.cluster }} is not ready."
@@ -138,6 +148,7 @@ groups:
             and on (job, cluster) changes(batuta_cluster_machines{state="healthy"}[20m]) > 0
           )
         for: 20m
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} machines of cluster {{ $labels.cluster }} are disconnected."
@@ -156,6 +167,7 @@ groups:
             and on (job, cluster) changes(batuta_cluster_machines{state="healthy"}[20m]) > 0
           )
         for: 20m
+        keep_firing_for: 5m
         labels: { severity: critical }
         annotations:
           summary: "{{ $value }} etcd members of cluster {{ $labels.cluster }} are unhealthy."
@@ -163,6 +175,7 @@ groups:
       - alert: BatutaEtcdDatabaseLarge
         expr: max by (job, cluster) (batuta_cluster_etcd_database_size_bytes) > 0.8 * 2 * 1024 ^ 3
         for: 15m
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "The etcd database of cluster {{ $labels.cluster }} has reached 80% of the default quota."
@@ -170,6 +183,7 @@ groups:
       - alert: BatutaEtcdBackupOverdue
         expr: max by (job, cluster) (batuta_cluster_backup_overdue) == 1
         for: 10m
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "The last etcd backup of cluster {{ $labels.cluster }} is older than two intervals."
@@ -177,6 +191,7 @@ groups:
       - alert: BatutaServerBackupFailed
         expr: max by (job) (batuta_server_backup_failed) == 1
         for: 15m
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "The backups of the Batuta server fail."
@@ -184,6 +199,7 @@ groups:
       - alert: BatutaServerBackupOverdue
         expr: max by (job) (batuta_server_backup_overdue) == 1
         for: 10m
+        keep_firing_for: 5m
         labels: { severity: critical }
         annotations:
           summary: "The last backup of the Batuta server is older than two intervals."
@@ -191,6 +207,7 @@ groups:
       - alert: BatutaUpgradeFailed
         expr: max by (job, cluster, component) (batuta_cluster_upgrade_state{state="failed"})
         for: 10m
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "The {{ $labels.component }} upgrade of cluster {{ $labels.cluster }} has stopped."
@@ -198,6 +215,7 @@ groups:
       - alert: BatutaStagedUpgradeFailed
         expr: max by (job) (batuta_staged_upgrades{phase="failed"}) > 0
         for: 5m
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "A staged upgrade has stopped at a failure."
@@ -205,6 +223,7 @@ groups:
       - alert: BatutaManifestsPending
         expr: max by (job, cluster) (batuta_cluster_upgrade_state{state="manifests_pending"})
         for: 1h
+        keep_firing_for: 5m
         labels: { severity: info }
         annotations:
           summary: "The Kubernetes upgrade of cluster {{ $labels.cluster }} still needs its bootstrap manifests."
