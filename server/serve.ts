@@ -43,7 +43,7 @@ import { startNtp } from "./start/ntp.ts";
 import { openProvision, serveApi } from "./start/ports.ts";
 import { findPrivateKey, seedState } from "./seed/seed.ts";
 import { warnOfOmittedCa } from "./seed/site_media.ts";
-import { startControllers } from "./start/controllers.ts";
+import { knowsAllProblems, startControllers } from "./start/controllers.ts";
 import { openStore } from "./start/store.ts";
 import {
   reportWritability,
@@ -215,7 +215,7 @@ async function startParts(
     apiUrl: apiPort.url,
   });
   watchLoad(context, () => runtime.isWaitingForCpu, report);
-  startFleetMetrics(context, state, machines.talos);
+  startFleetMetrics(context, state, machines.talos, () => knowsAllProblems(state, runtime));
   const provisionPort = await openProvision(context, state, material, machines, audit);
   if (config.netboot.enabled) (await import("./start/netboot.ts")).startNetboot(context, state);
   const { adminLink } = await serveApi(context, apiPort, state, machines, gateway, runtime, writes);

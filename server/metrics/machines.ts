@@ -24,6 +24,7 @@ export function machineMetrics(
   registry: Registry,
   fleet: Fleet,
   { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
+  isResynced: () => boolean,
 ): void {
   let lease: Lease | undefined;
   const refreshLater = async (): Promise<void> => {
@@ -42,6 +43,9 @@ export function machineMetrics(
     for (const { state } of (await lease.refresh()).values()) {
       counts[state] = (counts[state] ?? 0) + 1;
     }
-    for (const [state, label] of LABELS) add(counts[state] ?? 0, label);
+    for (const [state, label] of LABELS) {
+      const count = counts[state] ?? 0;
+      if (count > 0 || state !== MachineState.NEEDS_YOU || isResynced()) add(count, label);
+    }
   });
 }

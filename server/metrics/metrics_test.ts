@@ -34,6 +34,7 @@ import { etcdMetrics } from "./etcd.ts";
 import { createExpiryReader } from "./expiries.ts";
 import { machineMetrics } from "./machines.ts";
 import { scrapedGauge } from "./scraped_gauge.ts";
+import { waitMetrics } from "../start/metrics.ts";
 import { problemMetrics } from "./problems.ts";
 
 async function withState(
@@ -113,7 +114,7 @@ Deno.test("the metrics of a cluster follow its statuses, and end with its deleti
 Deno.test("batuta_machines follows the machines, and names none", () =>
   withState(async (state, registry, signal) => {
     const options = { state, clock: systemClock, signal };
-    machineMetrics(registry, shareFleet(options), options);
+    machineMetrics(registry, shareFleet(options), options, () => true);
     const put = (id: string, connected: boolean) =>
       putResource(state, MachineStatus, { id, spec: { connected } });
     await Promise.all([put("uuid-1", true), put("uuid-2", true)]);
@@ -121,6 +122,17 @@ Deno.test("batuta_machines follows the machines, and names none", () =>
     await put("uuid-2", false);
     await untilScraped(registry, 'machines{state="free"} 1', 'machines{state="offline"} 1');
     doesNotMatch(await registry.metrics(), /uuid/);
+  }));
+
+Deno.test("a count of problems is not 0 before the controllers have checked every resource", () =>
+  withState(async (state, registry, signal) => {
+    const options = { state, clock: systemClock, signal };
+    let isResynced = false;
+    machineMetrics(registry, shareFleet(options), options, () => isResynced);
+    waitMetrics(registry, { list: () => [] }, () => isResynced);
+    doesNotMatch(await registry.metrics(), /"action_?required"/i);
+    isResynced = true;
+    match(await registry.metrics(), /"action_required"} 0[^]*"actionRequired"} 0/);
   }));
 
 Deno.test("batuta_problems counts the machines of each cluster and code", () =>

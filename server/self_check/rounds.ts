@@ -6,8 +6,11 @@ import { isDeepStrictEqual } from "node:util";
 import type { Fault } from "../../controllers/fleet/system/server_fault.ts";
 import { alignedPauseMs, type Clock } from "../../lib/base/clock.ts";
 import type { Observation } from "../../lib/cosi/observation.ts";
+import { refOf } from "../../lib/cosi/resource.ts";
+import type { StateView } from "../../lib/cosi/typed.ts";
 import { MessageQueue } from "../../lib/rpc/stream/message_queue.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
+import { ServerFault } from "../../resources/system/server.ts";
 
 /** Looks for one kind of fault. */
 export interface SelfCheck {
@@ -34,6 +37,11 @@ const UNCHECKED: Fault = {
   machines: [],
   blocksJoins: true,
 };
+
+/** Whether the checks that hold reboots after a start are still undecided. */
+export function isUnchecked(state: StateView): boolean {
+  return state.peek(refOf(ServerFault, UNCHECKED.reason.code)) !== undefined;
+}
 
 /** Runs each check in a loop of its own, because a lookup may hang. */
 export async function* observeFaults(

@@ -27,6 +27,7 @@ import { JoinToken } from "../../resources/link/join_token.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineStatus } from "../../resources/machine/machine.ts";
 import { MaintenanceTask } from "../../resources/machine/maintenance_task.ts";
+import { isUnchecked } from "../self_check/rounds.ts";
 import { ENGINE_STATUS_TYPES } from "./engine_status.ts";
 import { ServerFault } from "../../resources/system/server.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
@@ -143,6 +144,14 @@ function reconcilersOf(
   ];
 }
 
+/** After a start, a problem that is not reported may only not have been found again yet. */
+export function knowsAllProblems(
+  state: WatchedState["state"],
+  runtime: Pick<Runtime, "isResynced">,
+): boolean {
+  return runtime.isResynced && !isUnchecked(state);
+}
+
 /** Starts all controllers, and the final deletion of the resources that users have torn down. */
 export function startControllers(
   context: Context,
@@ -151,9 +160,10 @@ export function startControllers(
   kubernetes: KubernetesAccess,
   { gitSources, changes, book, apiUrl }: WritePath & { readonly apiUrl: string },
   clock: Clock = context.clock,
-): Pick<Runtime, "isIdle" | "isWaitingForCpu" | "progressOf" | "resynced" | "stop" | "waits"> {
+): Omit<Runtime, "ready" | "resync"> {
   const { log, telemetry, cleanup, registry, fail } = context;
   const balancers = startBalancers(context, state, { tunnel, afterTunnel }, kubernetes, clock);
+  const isResynced = (): boolean => knowsAllProblems(state, runtime);
   const controllers = controllerCatalogue({
     clock,
     backend,
@@ -172,7 +182,7 @@ export function startControllers(
     ...logPorts(state, logs),
     changes,
     history: book ?? { list: () => [] },
-    notifications: notificationPorts(context, state, apiUrl),
+    notifications: notificationPorts(context, state, apiUrl, isResynced),
     teardown: createClusterTeardownPort(state),
     requests: createRequestPort(state),
     shutDown: async (target, signal) => {
@@ -203,7 +213,7 @@ export function startControllers(
     onFatal: fail,
   });
   startKubernetesReleases(context, state);
-  waitMetrics(registry, runtime.waits);
+  waitMetrics(registry, runtime.waits, isResynced);
   cleanup.defer(() => runtime.stop());
   return runtime;
 }

@@ -60,11 +60,16 @@ export function expiriesOf({ config, tlsListeners }: Context, state: StateCore):
 }
 
 /** Registers the metrics of the active server. They cost nothing before the first scrape. */
-export function startFleetMetrics(context: Context, state: StateCore, talos: TalosApi): void {
+export function startFleetMetrics(
+  context: Context,
+  state: StateCore,
+  talos: TalosApi,
+  isResynced: () => boolean,
+): void {
   const { registry, signal } = context;
   const clock = systemClock;
   const expiries = expiriesOf(context, state);
-  machineMetrics(registry, sharedFleet(context, state), { clock, signal });
+  machineMetrics(registry, sharedFleet(context, state), { clock, signal }, isResynced);
   problemMetrics(registry, { state, fleet: sharedFleet(context, state), clock, signal });
   clusterMetrics(registry, state, clock);
   etcdMetrics(registry, { state, talos, clock, signal });

@@ -148,8 +148,12 @@ export function stateMetrics(registry: Registry, state: StateCore): void {
   });
 }
 
-/** Counts the current waits. Every `actionRequired` code always has a series, so that alerts can compare with 0. */
-export function waitMetrics(registry: Registry, waits: Pick<WaitRegistry, "list">): void {
+/** Counts the current waits. Once it is known, each `actionRequired` code has a series, so that alerts can compare with 0. */
+export function waitMetrics(
+  registry: Registry,
+  waits: Pick<WaitRegistry, "list">,
+  isResynced: () => boolean,
+): void {
   scrapedGauge(registry, {
     name: "batuta_controller_waits",
     help: "Resources that a controller is waiting on, by reason code and severity",
@@ -157,9 +161,10 @@ export function waitMetrics(registry: Registry, waits: Pick<WaitRegistry, "list"
   }, (add) => {
     const open = waits.list().filter(({ state }) => state !== "declined");
     const counts = Map.groupBy(open, ({ code }) => code);
+    const isKnown = isResynced();
     for (const { code, severity } of REASON_AREAS.flatMap(({ reasons }) => reasons)) {
       const count = counts.get(code)?.length ?? 0;
-      if (count > 0 || severity === "actionRequired") add(count, code, severity);
+      if (count > 0 || isKnown && severity === "actionRequired") add(count, code, severity);
     }
   });
 }

@@ -32,6 +32,7 @@ export function notificationPorts(
   context: Context,
   state: StateCore,
   url: string,
+  isResynced: () => boolean,
 ): NotificationPorts {
   const { log, registry } = context;
   const deliveries = new Counter({
@@ -68,6 +69,7 @@ export function notificationPorts(
   return {
     clock: systemClock,
     scan: scanOf(context, state),
+    isResynced,
     send: createSend(url, systemClock),
     outboxOf: (target) => new Outbox(deferring(state), target),
     release: (target) => releaseTarget(state, target),

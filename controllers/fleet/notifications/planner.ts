@@ -46,6 +46,8 @@ export interface PlanFacts {
   readonly reported: ReadonlyMap<string, Alert>;
   /** Since when all machines are observed; `Infinity` while they reconnect after a server start. */
   readonly observedMs: number;
+  /** Since when the controllers have checked every resource after the start; `Infinity` before. */
+  readonly resyncedMs: number;
 }
 
 /** The result of one plan. */
@@ -133,6 +135,7 @@ export class AlertPlanner {
       else this.#problems.delete(key);
       if (last !== undefined && isUnconfirmed(last, facts)) continue;
       const all = [...tracked.values()].filter(({ isFiring }) => isFiring);
+      if (last && all.length < last.count && !mayHaveEnded(last, facts)) continue;
       // A new silence alone is no change: the message would suggest that a subject has recovered.
       if (last && last.fingerprint === fingerprintOf(all.map(({ finding }) => finding))) continue;
       const firing = all.filter(({ finding }) => !isSilenced(silences, finding));
@@ -194,9 +197,14 @@ function isStillOpen(
 }
 
 /** The findings of an alert from before this start need the delay to appear and to fire again. */
-function isUnconfirmed({ startsMs }: Alert, facts: PlanFacts): boolean {
+function isUnconfirmed({ startsMs }: Alert, facts: PlanFacts, sinceMs = facts.observedMs): boolean {
   const delayMs = Math.max(delayMsOf(facts), 1000 * DEFAULT_DELAY_SECONDS);
-  return startsMs < facts.observedMs && facts.observation.nowMs < facts.observedMs + delayMs;
+  return startsMs < facts.observedMs && facts.observation.nowMs < sinceMs + delayMs;
+}
+
+/** A finding from before this start is also absent while its controller has not yet come to it. */
+function mayHaveEnded(alert: Alert, facts: PlanFacts): boolean {
+  return !isUnconfirmed(alert, facts, Math.max(facts.observedMs, facts.resyncedMs));
 }
 
 function delayMsOf({ settings }: PlanFacts): number {
@@ -260,7 +268,7 @@ function planNotices(findings: ReadonlyMap<string, readonly Finding[]>, facts: P
     const outcome = observation.outcomeOf(last);
     if (outcome !== undefined) {
       listOf(outcome).push({ ...alertOf([outcome], observation, observation.nowMs), key });
-    } else if (!isUnconfirmed(last, facts)) {
+    } else if (mayHaveEnded(last, facts)) {
       changes.record.push({ ...last, status: "resolved" });
     }
   }

@@ -44,6 +44,8 @@ import { AlertPlanner } from "./planner.ts";
 /** The dependencies of notifications. */
 export interface NotificationPorts extends DeliveryPorts {
   readonly scan: Scan;
+  /** Whether the controllers have checked every resource since the start. */
+  readonly isResynced: () => boolean;
   readonly outboxOf: (target: string) => Outbox;
   /** Deletes what the server has stored for a deleted target. */
   release(target: string): Promise<void>;
@@ -73,7 +75,7 @@ const JOINED_KEY = keyOf({ event: "MachineJoined", cluster: "" });
 export function targetStatusController(ports: NotificationPorts): Controller {
   const { clock, outboxOf, scan } = ports;
   const memory = new Map<string, { planner: AlertPlanner; last: DeliveryRun["last"] }>();
-  let observedMs = Infinity;
+  let [observedMs, resyncedMs] = [Infinity, Infinity];
   return defineController({
     name: "notifications.TargetController",
     actsWhileReadOnly: true,
@@ -84,6 +86,7 @@ export function targetStatusController(ports: NotificationPorts): Controller {
     gather: async (_target, reader) => {
       const nowMs = clock.nowMs();
       if (observedMs > nowMs && (await findUnobserved(reader)).length === 0) observedMs = nowMs;
+      if (resyncedMs > nowMs && ports.isResynced()) resyncedMs = nowMs;
       return { nowMs };
     },
     plan: planRound,
@@ -104,6 +107,7 @@ export function targetStatusController(ports: NotificationPorts): Controller {
         silences,
         reported,
         observedMs,
+        resyncedMs,
       });
       await outbox.record(alerts.record);
       await outbox.add(alerts.send, observation.nowMs);

@@ -8,7 +8,6 @@
 
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
-import type { Reason } from "../../base/reason.ts";
 import { backoffMs } from "../../base/retry.ts";
 import type { Controller } from "../controller.ts";
 import { EngineReason } from "../reasons.ts";
@@ -16,7 +15,6 @@ import type { State } from "../state/state.ts";
 import { refOf } from "../resource.ts";
 import type { StateView } from "../typed.ts";
 import { createCollectorWork } from "./collect.ts";
-import type { DerivingController } from "./declaration.ts";
 import { createTransformWork } from "./derive.ts";
 import { classifyFailure, failureReason } from "./failures.ts";
 import { type ItemResult, throttleMsOf } from "./item.ts";
@@ -30,7 +28,8 @@ import type { TimerQueue } from "../../base/timers.ts";
 import type { Tracer } from "./tracing.ts";
 import { type Subscription, subscriptionsOf } from "./subscriptions.ts";
 import type { Cause, Requeuer } from "./triggers.ts";
-import type { ItemWait, WaitRegistry } from "./waits.ts";
+import { fieldsOf, noteCall } from "./wait_reasons.ts";
+import type { WaitRegistry } from "./waits.ts";
 import type { Work } from "./work.ts";
 import { WorkQueue } from "./work_queue.ts";
 import { holdWhileReadOnly } from "./held_items.ts";
@@ -79,6 +78,8 @@ export class ControllerRun {
   readonly #conflicted = new Set<string>();
   /** Why each item is queued. The keys of lookups start with a null character. */
   readonly #causes = new Map<string, Cause>();
+  /** The items that existed at the start, until their first reconcile has ended. */
+  readonly #unreconciled = new Set<string>();
   readonly #hold: ReturnType<typeof holdWhileReadOnly>;
   #restored: readonly Cause[] = [];
   #isStarted = false;
@@ -123,6 +124,12 @@ export class ControllerRun {
   /** Whether items wait for a worker, not counting a postponed resync. */
   get hasBacklog(): boolean {
     return this.#queue.hasBacklog;
+  }
+
+  /** Whether each item that existed at the start has been reconciled, or has begun a call. */
+  get isResynced(): boolean {
+    const { waits } = this.#shared;
+    return this.#isStarted && this.#unreconciled.values().every((id) => waits.find(this.name, id));
   }
 
   /** Postpones the resync of unchanged items, or resumes it. An eager controller ignores this. */
@@ -189,6 +196,7 @@ export class ControllerRun {
 
   #add(id: string, cause: Cause, later = false): void {
     if (this.#restored.includes(cause) && this.#queue.isHeld(id)) return;
+    if (!this.#isStarted) this.#unreconciled.add(id);
     this.#noteCause(id, cause);
     this.#queue.add(id, later);
   }
@@ -262,6 +270,8 @@ export class ControllerRun {
       observe(isHeld ? "waiting" : "failed");
       if (isHeld) return void this.#succeeded(id, { waiting: EngineReason.WaitingForStateStore() });
       return signal.aborted ? undefined : this.#failed(id, error);
+    } finally {
+      if (!this.#conflicted.has(id)) this.#unreconciled.delete(id);
     }
   }
 
@@ -331,12 +341,6 @@ export class ControllerRun {
   }
 }
 
-function fieldsOf(
-  { code, severity, message, subjects }: Reason,
-): Pick<ItemWait, "code" | "severity" | "reason" | "subjects"> {
-  return { code, severity, reason: message, ...subjects && { subjects } };
-}
-
 function createWork(controller: Controller, shared: RunShared): Work {
   const { state, metrics, timers, tracer } = shared;
   const { name } = controller;
@@ -366,31 +370,4 @@ function createWork(controller: Controller, shared: RunShared): Work {
       onRead,
       onCall: (...call) => noteCall(controller, shared, ...call),
     });
-}
-
-/**
- * Reports that a call is in progress. A retry keeps the previous error or blocker, and its age.
- */
-function noteCall(
-  { name, primary }: DerivingController,
-  { waits, clock }: RunShared,
-  id: string,
-  call: "act" | "finalize",
-  waiting?: Reason,
-): void {
-  const present = waits.find(name, id);
-  if (present?.state === "failing" || present?.state === "stopped") return;
-  if (waiting && waiting.severity !== "progress" && waiting.message === present?.reason) return;
-  waits.set({
-    controller: name,
-    type: primary.type,
-    id,
-    state: "acting",
-    ...fieldsOf(
-      call === "act" ? EngineReason.ActionInProgress() : EngineReason.CleanupInProgress(),
-    ),
-    blockers: [],
-    attempts: 0,
-    sinceMs: clock.nowMs(),
-  });
 }

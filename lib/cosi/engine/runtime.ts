@@ -74,8 +74,10 @@ export interface ItemProgress {
 export interface Runtime extends AsyncDisposable {
   /** Resolves when all watches are established and all items are queued. */
   readonly ready: Promise<void>;
-  /** Resolves when the initial resync has published its waits. Until then, none is known. */
+  /** Resolves when the initial resync has published its waits, or has kept a reader waiting for 20 s. */
   readonly resynced: Promise<void>;
+  /** Whether the initial resync has reached every item. Until then, an item without a wait may have one. */
+  readonly isResynced: boolean;
   /** The wait reason of every item that has not reached its desired state. */
   readonly waits: WaitRegistry;
   /** Whether no item is queued or being reconciled. Scheduled retries do not count. */
@@ -146,6 +148,9 @@ export function startRuntime(options: RuntimeOptions): Runtime {
   return {
     ready,
     resynced: whenResynced(controllers, postponed, shared),
+    get isResynced() {
+      return controllers.every((run) => run.isResynced);
+    },
     waits: shared.waits,
     get isIdle() {
       return runs.every((run) => run.isIdle);

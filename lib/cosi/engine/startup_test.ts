@@ -116,3 +116,35 @@ Deno.test("a runtime counts as resynced only after its postponed resync, or when
     strictEqual(isResynced, true, end);
   }
 });
+
+Deno.test("no time limit makes a runtime resynced while an item has not been reconciled", async () => {
+  const clock = virtualClock();
+  const state = createState({ store: openMemoryStore() }, []);
+  await createResource(state, Source, "a", { spec: {} });
+  const [gathered, acted] = [Promise.withResolvers<object>(), Promise.withResolvers<object>()];
+  const controller = defineController({
+    name: "slow.TestController",
+    primary: Source,
+    inputs: {},
+    output: Target,
+    gather: () => gathered.promise,
+    plan: (): Plan<typeof Target, true> => ({ kind: "write", spec: {}, action: true }),
+    act: () => acted.promise,
+  });
+  await using runtime = startRuntime({
+    state,
+    clock,
+    controllers: [controller],
+    sliceMs: Infinity,
+  });
+  strictEqual(runtime.isResynced, false);
+  await runtime.ready;
+  await clock.pass(25_000);
+  strictEqual(runtime.isResynced, false);
+  gathered.resolve({});
+  await clock.pass(1);
+  strictEqual(runtime.isResynced, true, "a long call does not count");
+  acted.resolve({});
+  await clock.pass(1);
+  strictEqual(runtime.isResynced, true);
+});

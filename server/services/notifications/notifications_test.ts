@@ -119,6 +119,25 @@ Deno.test("a server restart neither starts, repeats nor resolves a problem", asy
   deepEqual(await site.titlesAfter(7 * MINUTE), [`[resolved] ${LOST}`]);
 });
 
+Deno.test("a slow resync after a restart resolves no problem, and delays no new one", async () => {
+  await using site = new TestSite();
+  await site.cluster("b");
+  await setBackup(site, "b", true);
+  await site.put(Link, "m", {});
+  await site.machine("m");
+  await site.add("ops", { delaySeconds: 60 });
+  equal((await site.titlesAfter(2 * MINUTE)).length, 1);
+  site.isResynced = false;
+  await site.restart();
+  await setBackup(site, "b", false);
+  deepEqual(await site.titlesAfter(10 * MINUTE), []);
+  await site.machine("m", { connected: false });
+  match((await site.titlesAfter(5 * MINUTE)).join(), new RegExp(`^\\[\\w+] ${LOST}$`));
+  site.isResynced = true;
+  deepEqual(await site.titlesAfter(MINUTE), []);
+  match((await site.titlesAfter(3 * MINUTE)).join(), /^\[resolved].*backup/i);
+});
+
 Deno.test("targets receive events by cluster label and severity", async () => {
   await using site = new TestSite();
   await site.add("prod", { selector: "env=prod" });

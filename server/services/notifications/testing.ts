@@ -67,6 +67,7 @@ export class TestSite implements AsyncDisposable {
   readonly received: { readonly target: string; readonly message: NotificationMessageSpec }[] = [];
   /** Runs before a message is received, and throws to refuse it. */
   onAttempt: (message: NotificationMessageSpec) => void = () => {};
+  isResynced = true;
   #runtime: Runtime;
   #stop = new AbortController();
   #taken = 0;
@@ -80,6 +81,7 @@ export class TestSite implements AsyncDisposable {
     const fleet = shareFleet({ state: this.state, clock, signal });
     const controller = targetStatusController({
       clock,
+      isResynced: () => this.isResynced,
       report: () => {},
       release: () => Promise.resolve(),
       outboxOf: (target) => new Outbox(state, target),

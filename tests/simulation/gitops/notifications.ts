@@ -18,6 +18,7 @@ export async function receiveNotifications(fixture: Fixture): Promise<string[]> 
       scan: scanOf({ state, clock, signal }),
       outboxOf: (target) => new Outbox(state, target),
       release: (target) => releaseTarget(state, target),
+      isResynced: () => true,
       report() {},
       send(_target, { alerts }) {
         received.push(...alerts.map((alert) => JSON.stringify(alert)));
