@@ -763,7 +763,7 @@ export interface Schemas {
   "batuta.ComponentReleases": { version: string; newestPatch: string; nextMinor: string; skipped: string };
   "batuta.ComponentVersions": { versions: Record<string, string>; known: string[] };
   "batuta.ConfigDrift": { sha256: string; settings: string[]; isPartial: boolean; appliedSha256: string; applied: string };
-  "batuta.ConfigRollbackSpec": { failure?: Schemas["batuta.HealthGateFailureSpec"]; failed?: Schemas["batuta.PatchSet"]; restored?: Schemas["batuta.PatchSet"]; skipReason: string; attempt: number; networkTrial: string; isComplete: boolean; pods: string[]; isLate: boolean; proposed?: Schemas["batuta.PatchSet"]; admitsOtherChanges: boolean; earlier: Schemas["batuta.CompleteRollback"][]; restoredAt?: string };
+  "batuta.ConfigRollbackSpec": { failure?: Schemas["batuta.HealthGateFailureSpec"]; failed?: Schemas["batuta.PatchSet"]; restored?: Schemas["batuta.PatchSet"]; skipReason: string; attempt: number; networkTrial: string; isComplete: boolean; pods: string[]; isLate: boolean; proposed?: Schemas["batuta.PatchSet"]; admitsOtherChanges: boolean; earlier: Schemas["batuta.CompleteRollback"][]; restoredAt?: string; isSuperseded: boolean };
   "batuta.ConfigTrial": { step: "TRIAL_STEP_DUE" | "TRIAL_STEP_SENT" | "TRIAL_STEP_SILENT" | "TRIAL_STEP_UNRESOLVED" | "TRIAL_STEP_UNDONE"; since?: string; lengthMs: number; attempt: number };
   "batuta.ConfigVerificationSpec": { phase: "WAITING_FOR_CANARY" | "WAITING_FOR_SLOT" | "BASELINE" | "VERIFYING" | "PASSED"; configSha256: string; changes: Schemas["batuta.DeferredChange"][]; probes: Schemas["batuta.Probe"][]; canaryRank: number; reboots: boolean; bootToEnd: string; reason: string; canary: string; hasObjects: boolean; hasFailed: boolean; regression: string; slot?: Schemas["batuta.MachineSlot"]; changeId: string; untestedHold: string; probePeriod: string; probeAttempt: number };
   "batuta.ControllerSpec": { shape: string; primary?: Schemas["batuta.ControllerSpec.Kind"]; inputs: Schemas["batuta.ControllerSpec.Input"][]; output?: Schemas["batuta.ControllerSpec.Kind"]; primaryLabel: string };
@@ -965,7 +965,7 @@ export interface Schemas {
   "batuta.PodRestartStatusSpec": { rotation: string; phase: "BASELINE" | "PREPARED" | "RESTARTING" | "DONE"; baselines: Schemas["batuta.MachineProbes"][]; restarts: Schemas["batuta.PodRestart"][]; switched?: string; reason: string; reasonCode: string; oldPods: string[]; oldPodCount: number; untestedNodes: string[] };
   "batuta.PodSummary": { namespace: string; name: string; status: string; readyContainers: number; containers: number; restarts: number; node: string; ip: string; createdMs: number; healthy: boolean };
   "batuta.PowerRequest": { machine: string; dryRun: boolean; now: boolean; force: boolean; powerCycle: boolean; rolling: boolean; namesButtons: boolean };
-  "batuta.Probe": { kind: string; target: string; isFromWorker: boolean; baseline: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; result: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; message: string; test: string; peer: string; healthCheck: string; status: number; image: string; wasUnready: boolean };
+  "batuta.Probe": { kind: string; target: string; isFromWorker: boolean; baseline: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; result: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; message: string; test: string; peer: string; healthCheck: string; status: number; image: string; wasUnready: boolean; hasLostPeer: boolean };
   "batuta.ProgressDeadlineStatusSpec": { operations: Schemas["batuta.ProgressDeadlineStatusSpec.Operation"][] };
   "batuta.ProgressDeadlineStatusSpec.Operation": { key: string; kind: string; rollout: string; steps: Record<string, number>; idleMs: number; counted?: string; isExceeded: boolean; attempt: string };
   "batuta.ReadChangeRequest": { number: string };
@@ -1052,7 +1052,7 @@ export interface Schemas {
   "batuta.TrackedWorkload": { name: string; revision: string; pin: "NONE" | "NO_ROOM" | "NODE_SELECTOR" | "LOCAL_VOLUME" | "SHARED_NODE" | "STORAGE"; isReplicated: boolean; isSpread: boolean; hasStrictBudget: boolean; capacity: number; startMs: number; isVerified: boolean; hasLeftCanary: boolean; testPod: string; expectedReady: number; awaitedPod: string; awaitedSinceMs: number; outageMs: number; wasRecreated: boolean; failure?: Schemas["batuta.ReplicaFailure"]; apiVersion: string; wanted: number };
   "batuta.TrialReply": { outcomes: string[]; refusal: string };
   "batuta.TrialRequest": { resources: Schemas["Resource"][] };
-  "batuta.UntestedChange": { changeId: string; message: string; hold: string };
+  "batuta.UntestedChange": { changeId: string; message: string; hold: string; failedOn: string[] };
   "batuta.UntestedMachine": { machine: string; machineSet: string; causes: string[]; isOutcome: boolean };
   "batuta.UpgradeEvidence": { upgrade: string; machine: string; untested?: Schemas["batuta.Probe"] };
   "batuta.UpgradeOperation": { cluster: string; talos: string; kubernetes: string; abort: boolean; retry: boolean; rebootAnyway: boolean };
