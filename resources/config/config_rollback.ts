@@ -79,9 +79,10 @@ function rolledBackPatches({ restored, failed }: ConfigRollbackSpec): string[] {
 }
 
 /** The IDs of the patches that reach no further machine: the rolled back ones, and those that a late rollback waits for. */
-export function heldPatches({ restored, proposed, failed }: ConfigRollbackSpec): string[] {
+export function heldPatches(rollback: ConfigRollbackSpec): string[] {
+  const { restored, proposed, failed, isSuperseded } = rollback;
   const good = restored ?? proposed;
-  return good === undefined ? [] : changedPatches(good, failed);
+  return good === undefined || isSuperseded ? [] : changedPatches(good, failed);
 }
 
 /** The text of a patch before a machine's variables are inserted; absent if the set lacks the patch. */
@@ -99,6 +100,16 @@ export function templateOfPatch(set: PatchSet | undefined, id: string): string |
 export function isStillDesired(rollback: ConfigRollbackSpec, desired: Patches): boolean {
   const edited = new Set(changedPatches(rollback.failed, toPatchSet(desired)));
   return !rolledBackPatches(rollback).some((id) => edited.has(id));
+}
+
+/**
+ * Whether a rollback goes on after an edit that is no undo. A late one does: its machine was down when
+ * it got its slot, so the health gate could not tell whether the edited patch still breaks it.
+ */
+export function outlastsEdit(rollback: ConfigRollbackSpec, desired: Patches): boolean {
+  const differing = new Set(changedPatches(rollback.restored, toPatchSet(desired)));
+  return rollback.isLate && !rollback.isComplete &&
+    rolledBackPatches(rollback).some((id) => differing.has(id));
 }
 
 /** All rollbacks of a machine, oldest first. */

@@ -21,6 +21,7 @@ import {
   heldPatches,
   isStillDesired,
   listRollbacks,
+  outlastsEdit,
   pinsAllPatches,
   sourceOfPatch,
   templateOfPatch,
@@ -100,10 +101,10 @@ export const EFFECTIVE_PATCHES = derived(
 export function effectivePatches(machine: Machine, facts: Facts): Patches | undefined {
   const { desired, rollbacks } = facts;
   const own = rollbacks.find(({ metadata }) => metadata.id === machine.id)?.spec;
-  if (desired && own?.restored && pinsAllPatches(own) && isStillDesired(own, desired)) {
-    return withPatchSet(desired, own.restored);
-  }
-  return wantedPatches(machine, facts);
+  if (!desired || !own?.restored || !pinsAllPatches(own)) return wantedPatches(machine, facts);
+  return isStillDesired(own, desired) || outlastsEdit(own, desired)
+    ? withPatchSet(desired, own.restored)
+    : wantedPatches(machine, facts);
 }
 
 /** The desired patches, with each held one at its last good version. */

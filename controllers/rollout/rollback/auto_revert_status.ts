@@ -62,7 +62,7 @@ export function autoRevertStatusController(ports: RevertPorts): Controller {
         },
         ({ open, rollbacks }) => [
           ...rollbacks.flatMap(({ metadata, spec }) =>
-            spec.failure ? { metadata, spec: spec.failure } : []
+            spec.failure && !spec.isSuperseded ? { metadata, spec: spec.failure } : []
           ),
           ...open,
         ],

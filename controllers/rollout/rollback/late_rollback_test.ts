@@ -13,9 +13,11 @@ import {
   toPatchSet,
 } from "../../../resources/config/config_rollback.ts";
 import {
+  ClusterMachineConfig,
   ClusterMachineConfigPatch,
   ClusterMachineConfigStatus,
 } from "../../../resources/config/machine_config.ts";
+import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { versionsOfChange } from "../../../resources/config/patch_versions.ts";
 import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
@@ -131,4 +133,26 @@ Deno.test("a proposal of release 0.5.0 holds its patch until an edit or a retry"
   strictEqual(decide(old), "it needs a reboot");
   strictEqual(decide({ ...old, desired: patches({ a: "fixed" }) }), "nothing");
   strictEqual(decide({ ...old, maintenance }), "nothing");
+});
+
+Deno.test("an edit waits for a late rollback, unless that is undone, held, complete or has failed", () => {
+  const current = fakeResource(ConfigRollback, "w1", plan({}) ?? {});
+  const config = fakeResource(ClusterMachineConfig, "w1", {});
+  const edit = (facts: Partial<RollbackFacts>) =>
+    plan({ current, config, desired: patches({ a: "edited" }), ...facts });
+  const waiting = edit({});
+  deepStrictEqual([waiting?.restored?.texts, waiting && heldPatches(waiting)], [["good"], []]);
+  const status = fakeResource(ClusterMachineConfigStatus, "w1", {
+    clusterMachineConfigSha256: "2",
+  });
+  deepStrictEqual(
+    [
+      edit({ desired: patches({ a: "good" }) }),
+      edit({ isHeld: true }),
+      edit({ current: { ...current, spec: { ...current.spec, isComplete: true } } }),
+      edit({ status, failure: fakeResource(HealthGateFailure, "w1", { configSha256: "2" }) }),
+      edit({ config: fakeResource(ClusterMachineConfig, "w1", { generationError: "not valid" }) }),
+    ].filter(Boolean),
+    [],
+  );
 });

@@ -32,6 +32,7 @@ import {
   ConfigRollback,
   isStillDesired,
   listRollbacks,
+  outlastsEdit,
   pinsAllPatches,
   toEarlierRollback,
   toPatchSet,
@@ -75,7 +76,7 @@ export function planRollback(machine: Machine, facts: RollbackFacts): Plan<typeo
   const attempt = facts.maintenance?.spec.patchAttempt ?? 0;
   const stored = listRollbacks(facts.current?.spec).filter(({ restored }) => restored);
   const lasting = stored.filter((each) => !hasEnded(each, facts))
-    .map((each): ConfigRollbackSpec => ({ ...each, attempt }));
+    .map((each): ConfigRollbackSpec => ({ ...each, attempt, isSuperseded: isEdited(each, facts) }));
   const earlier = lasting.map(toEarlierRollback);
   const last = lasting.at(-1);
   const keep = () => last && follow(machine, { ...last, earlier: earlier.slice(0, -1) }, facts);
@@ -99,9 +100,25 @@ export function planRollback(machine: Machine, facts: RollbackFacts): Plan<typeo
 }
 
 function hasEnded(rollback: ConfigRollbackSpec, facts: RollbackFacts): boolean {
-  const { desired, written = desired, maintenance } = facts;
-  const isEdited = written !== undefined && !isStillDesired(rollback, written);
-  return isEdited || isRetried(rollback, maintenance?.spec);
+  return isEdited(rollback, facts) && !finishesFirst(rollback, facts) ||
+    isRetried(rollback, facts.maintenance?.spec);
+}
+
+function isEdited(
+  rollback: ConfigRollbackSpec,
+  { desired, written = desired }: RollbackFacts,
+): boolean {
+  return written !== undefined && !isStillDesired(rollback, written);
+}
+
+/** The edit may be the fix, so it does not wait for a rollback that is held, is refused or has failed. */
+function finishesFirst(rollback: ConfigRollbackSpec, facts: RollbackFacts): boolean {
+  const { desired, written = desired, status, config, failure, isHeld } = facts;
+  if (!written || !status || !config || isHeld || !outlastsEdit(rollback, written)) return false;
+  const running = status.spec.clusterMachineConfigSha256;
+  const hasFailed = running !== rollback.failure?.configSha256 &&
+    running === failure?.spec.configSha256;
+  return !hasFailed && !isRefused(status, config) && config.spec.generationError === "";
 }
 
 /** A hold can keep a patch desired that a user has undone. Its rollback would end at once. */
@@ -245,5 +262,6 @@ function follow(
     spec,
     waiting: { ...reason, sinceMs: instantMs(since) },
     ...(!pods || spec.pods.length > 0) && { retryAfterMs: PODS_POLL_MS },
+    ...spec.isSuperseded && { retryAfterMs: isComplete ? 0 : UNDO_POLL_MS },
   };
 }
