@@ -36,6 +36,7 @@ import {
 } from "./check_outcomes.ts";
 import { type HealthCheck, keyOfCheck, listHealthChecks } from "./check_syntax.ts";
 import type { Evidence, Observation } from "./checks.ts";
+import { findLastPass, noteObservedPass } from "./later_passes.ts";
 import { askCheck, type CheckPorts } from "./shared_checks.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { isExemptFromChecks } from "../../../resources/cluster/member_state.ts";
@@ -100,8 +101,8 @@ export async function withHealthChecks<T extends Observed>(
         maxAgeMs: Math.min(maxAgeMs, MAX_AGE_MS),
       }, signal),
     })));
-  const listMembers = () =>
-    reader.list(ClusterMachineStatus, { labels: { [LABEL_CLUSTER]: cluster } });
+  const listMembers = async () =>
+    await reader.list(ClusterMachineStatus, { labels: { [LABEL_CLUSTER]: cluster } });
   if (before === "new") {
     const machines = countInService(await listMembers(), ports.clock.nowMs());
     const taken = baselineOfChecks(await ask(checks, 0), {
@@ -128,10 +129,14 @@ export async function withHealthChecks<T extends Observed>(
   const later = (await reader.find(ClusterDisruptions, cluster))?.spec;
   const downSinceMs = await readDownTimes(later, reader, after.nowMs);
   const failed = all.filter(({ result }) => result.kind !== "passed");
+  const keysOf = (some: readonly AnsweredCheck[]) => some.map(({ check }) => keyOfCheck(check));
+  if (failed.length === 0 && all.length > 0) {
+    await noteObservedPass(ports, { cluster, keys: keysOf(all), listMembers });
+  }
   const members = failed.length > 0 && await listMembers();
   const isExplained = members &&
     (hasFailedElsewhere(members, { ...after, disruptions: later }) ||
-      hasLostMachine(members, before));
+      hasLostMachine(members, findLastPass(ports, { cluster, keys: keysOf(failed) }, before)));
   // The other machine may need this slot for its fix. The check then holds the unchanged machines.
   const answers = isExplained && holdsSlot ? all.filter((each) => !failed.includes(each)) : all;
   const { findings, ...rest } = judgeChecks(answers, {

@@ -41,7 +41,7 @@ const RECOVERY_MS = 60_000;
 const REBUILD_MS = 30 * 60_000;
 
 /** A check may still pass for this long after a machine has failed, in ms. */
-const UNNOTICED_MS = 2 * 60_000;
+export const UNNOTICED_MS = 2 * 60_000;
 
 /** A check with its answer. */
 export type AnsweredCheck = CheckAnswer & { readonly check: HealthCheck };

@@ -221,6 +221,20 @@ Deno.test("a health check that fails after the removal of another machine undoes
   site.expect("the machine has left", site.workers.length === 2);
 });
 
+Deno.test("a removal after which a health check has passed does not excuse a patch", async () => {
+  await using fixture = await startFixture({ ...SMALL, workers: 3 });
+  const { site, world } = fixture;
+  await addShopCheck(fixture, () => site.workers.some(hasPatch));
+  fixture.blockDrain("worker-3");
+  await fixture.remove("worker-3");
+  await fixture.nextCall("cordon");
+  await fixture.patch("tuning", REBOOTING, "--set workers");
+  await fixture.wait(1);
+  site.expect("the patch waits for the removal", !site.workers.some(hasPatch));
+  for (const node of world.nodes.values()) node.isProtected = false;
+  await site.until("the patch is rolled back", () => isRolledBack(fixture), 10 * MINUTE_MS);
+});
+
 Deno.test("the rollback for a health check's Job waits for its drain", async () => {
   await using fixture = await startFixture(SMALL);
   await fixture.addHealthCheck("passing");
