@@ -219,7 +219,7 @@ export const RiskReason = defineReasons({
     approve("If the failure had another cause, approve the risk."),
   ),
   ChangeUntested: risk(
-    "No probe pod can test the change, for example because an admission policy refuses the pods, or a network policy denies their traffic.",
+    "No probe pod can test the change, for example because an admission policy refuses the pods, or a network policy denies their traffic. Or the change has failed, and only control planes are left to test it.",
     { description: "Undo the change.", loss: { loss: "change", loses: "that change" } },
     approve("Approve the risk. If you remove the cause first, the next machine is tested."),
   ),

@@ -21,7 +21,7 @@ const FAILED = { phase: Phase.VERIFYING, canaryRank: Rank.FailsWithSlot, hasFail
 const ROLLED_BACK = { ...PASSED, changes: [{ ...CHANGE, after: "1" }] };
 
 /** Plans a cluster again and again. The names of control planes start with "c". */
-function startCluster(more: Partial<UntestedFacts> = {}) {
+function startCluster(more: Partial<UntestedFacts & { isApiDown: boolean }> = {}) {
   let current = fakeResource(ClusterCanaries, "one", {});
   return (
     machines: Record<string, object>,
@@ -34,6 +34,7 @@ function startCluster(more: Partial<UntestedFacts> = {}) {
       nowMs: 0,
       acceptance,
       hasReadyNode: true,
+      isApiDown: false,
       cniFailure: undefined,
       ...more,
     };
@@ -76,18 +77,34 @@ Deno.test("a failed change goes to no control plane when its canary is locked, r
     deepStrictEqual([
       plan({ c: {}, w1: {} }),
       plan({ c: {}, w1: FAILED }),
-      plan({ c: {}, ...after }),
+      plan({ c: {}, ...after, w2: { canaryRank: 0 } }),
       plan({ c: {}, ...after, w2: {} }),
       plan({ c: {}, ...after, w2: PASSED }),
     ], ["w1", "w1", "", "w2", "passed, watching w2"]);
   }
 });
 
+Deno.test("a failed change that only control planes can test needs an acceptance of its own", () => {
+  const untested = riskIdOf(afterCanary(DENIED.probes));
+  const plan = startCluster();
+  plan({ c1: {}, c2: {}, w1: {} });
+  plan({ c1: {}, c2: {}, w1: FAILED });
+  const hold = plan({ c1: {}, c2: {} }, [untested]);
+  match(hold, /^the change of a has failed on w1, and only control planes are left to test it; /);
+  const accepted = [riskIdOf(hold)];
+  deepStrictEqual(plan({ c1: {}, c2: {} }, accepted), "c1");
+  plan({ c1: FAILED, c2: {} }, accepted);
+  match(plan({ c2: {} }, accepted), /^the change of a has failed on c1, w1, /);
+});
+
 Deno.test("only the control plane on which a change has failed may try it again", () => {
   const plan = startCluster();
   plan({ c2: {} });
   plan({ c1: {}, c2: FAILED });
-  deepStrictEqual([plan({ c1: {}, c2: ROLLED_BACK }), plan({ c1: {}, c2: {} })], ["", "c2"]);
+  deepStrictEqual([
+    plan({ c1: {}, c2: { ...ROLLED_BACK, phase: Phase.VERIFYING } }),
+    plan({ c1: {}, c2: {} }),
+  ], ["", "c2"]);
 });
 
 Deno.test("a canary that recovers by itself releases only one further machine", () => {
@@ -185,6 +202,25 @@ Deno.test("an unready canary proves nothing, unless the cluster has no ready nod
   deepStrictEqual(
     [true, false].map((hasReadyNode) => afterCanary(probes, { hasReadyNode })),
     ["w2", "passed, watching w1"],
+  );
+});
+
+Deno.test("a canary that was allowed to fail a check proves nothing, although its pods work", () => {
+  const plan = startCluster();
+  const slot = { tolerated: ["kubelet-config"] };
+  plan({ w1: {}, w2: {} });
+  deepStrictEqual(
+    plan({ w1: { ...PASSED, slot, probes: [{ test: "new-pod", ...TESTED }] }, w2: {} }),
+    "w2",
+  );
+});
+
+Deno.test("after a canary without the Kubernetes API, only a control plane goes next", () => {
+  const plan = startCluster({ isApiDown: true });
+  const w1 = { ...PASSED, probes: [{ test: "new-pod", ...NO_BASELINE, wasUnready: true }] };
+  deepStrictEqual(
+    [plan({ w1: {}, w2: {} }), plan({ w1, w2: {} }), plan({ c: {}, w2: {} })],
+    ["w1", "", "c"],
   );
 });
 

@@ -40,6 +40,7 @@ import {
   isOwnProbeUntested,
   isWaived,
   lacksBaseline,
+  mayRunElsewhere,
 } from "../../safety/probes/results.ts";
 import { CNI_FAILURE, SKIPPED_PROBES } from "../../safety/risk/untested.ts";
 import { OPEN_UPGRADES } from "../../safety/risk/untested_upgrades.ts";
@@ -126,7 +127,7 @@ function listUpgradeEvidence(
         );
         const isKnown = gap === undefined
           ? hasPods && phase === Phase.PASSED
-          : !gap.wasUnready && !probes.some(lacksBaseline);
+          : !mayRunElsewhere(gap) && !probes.some(lacksBaseline);
         return isKnown
           ? create(UpgradeEvidenceSchema, { upgrade, machine, ...gap && { untested: gap } })
           : [];

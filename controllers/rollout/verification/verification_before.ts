@@ -149,10 +149,12 @@ function findCanaryWait(
   const broken = failures.find(({ regression }) => regression !== "");
   if (broken !== undefined) return { canary: broken.machine, reason: broken.regression };
   if (untested.length === 0) return undefined;
-  const { hold } = facts.canaries?.spec.untested.find((each) => each.changeId === spec.changeId) ??
-    {};
+  const risks = facts.canaries?.spec.untested.filter((each) => each.changeId === spec.changeId) ??
+    [];
+  const { hold } = risks.find((each) => each.hold !== "") ?? {};
   if (hold) return { canary: "", reason: "", untestedHold: hold };
-  const [earlier] = LABEL_CONTROL_PLANE_ROLE in labels ? failures : [];
+  const isAccepted = risks.some(({ failedOn }) => failedOn.length > 0);
+  const [earlier] = LABEL_CONTROL_PLANE_ROLE in labels && !isAccepted ? failures : [];
   return earlier === undefined ? { canary: "", reason: "" } : {
     canary: earlier.machine,
     reason: "a control plane gets it only after another machine has passed",

@@ -262,6 +262,7 @@ Deno.test("each change has one canary, which only a passed reboot and passed pro
       members: [],
       acceptance: { cluster: "one", acknowledged: [] },
       hasReadyNode: true,
+      isApiDown: false,
       skipped: [],
       cniFailure: undefined,
       verifications: [

@@ -87,6 +87,11 @@ export function findUntested(probes: readonly Probe[]): Probe | undefined {
   );
 }
 
+/** Whether the reason for an untested probe says nothing about other machines, so the next may run it. */
+export function mayRunElsewhere({ wasUnready, hasLostPeer }: Probe): boolean {
+  return wasUnready || hasLostPeer;
+}
+
 /** Whether a probe must run, or run again, after the change. */
 export function isOpen({ baseline, result }: Probe): boolean {
   return baseline === Result.PASSED

@@ -13,6 +13,7 @@ import {
   HEALTH_CHECK,
   isDropped,
   isOpen,
+  isUntested,
   JOB,
   lacksBaseline,
   messageOf,
@@ -135,7 +136,7 @@ export function createProbeRunner(
         timers.outageMs = isCounted ? timers.outageMs ?? nowMs : undefined;
       }
       return probes.map((probe) => ({
-        ...withOutcome(probe, outcomes.get(probe), kind, waitedMs),
+        ...withLostPeer(withOutcome(probe, outcomes.get(probe), kind, waitedMs), probe, subject),
         ...probe.test !== "" && lacksBaseline(probe) && { image: context.image },
       })).filter((probe) => kind !== "baseline" || !isDropped(probe));
     },
@@ -170,6 +171,14 @@ function withOutcome(
   const isGivenUp = kind === "result" && result === Result.UNKNOWN &&
     waitedMs >= (outcome.maxWaitMs ?? OUTAGE_MS);
   return { ...probe, result, message, ...isGivenUp && { baseline: Result.FAILED } };
+}
+
+/** Marks a probe that has just become untested while its other node leaves the cluster. */
+function withLostPeer(probe: Probe, before: Probe, { others, leaving = [] }: ProbeSubject): Probe {
+  const isLost = probe.peer !== "" && (!others.has(probe.peer) || leaving.includes(probe.peer));
+  return isLost && isUntested(probe) && !isUntested(before)
+    ? { ...probe, hasLostPeer: true }
+    : probe;
 }
 
 /** When the probes that are open after a change run next, in ms. */

@@ -18,6 +18,7 @@ import {
   type ClusterMachine,
   ClusterMachineStatus,
 } from "../../../resources/cluster/cluster_machine.ts";
+import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
@@ -60,6 +61,8 @@ export interface ProbeSubject {
   readonly peers: readonly ProbeNode[];
   /** The names of all other nodes, and whether each is ready. */
   readonly others: ReadonlyMap<string, boolean>;
+  /** The names of those whose removal has started. */
+  readonly leaving?: readonly string[];
   readonly cluster: KubernetesTarget | undefined;
   /** The redacted configuration that the machine runs. */
   readonly documents: readonly ConfigDocument[];
@@ -130,6 +133,7 @@ export async function findSubject(
     node,
     peers: await findPeers(others, reader),
     others: new Map(others.map((each) => [nameOf(each), each.spec.ready])),
+    leaving: others.filter((each) => !staysInCluster(each)).map(nameOf),
     // The probes of a control plane test its own API server.
     cluster: cluster && {
       ...cluster,
