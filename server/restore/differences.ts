@@ -28,6 +28,7 @@ import {
   type Difference,
   findNewerKubernetes,
   findNewerTalos,
+  findNewerTalosOfNewMember,
   findOlderTalos,
 } from "./newer_versions.ts";
 import { findOtherSchematic } from "./other_image.ts";
@@ -124,7 +125,7 @@ function compareNewMember(state: StateCore, cluster: string, read: ReadBack): Di
   const isEqual = differences(loadConfig(texts.recorded), loadConfig(texts.running)).length === 0;
   return [
     ...findOtherSchematic(state, cluster, read),
-    ...findNewerTalos(state, cluster, read),
+    ...findNewerTalosOfNewMember(state, cluster, read),
     ...findOlderTalos(state, cluster, read),
     ...findNewerKubernetes(state, cluster, machine, texts),
     ...isEqual ? [] : [findRotatedCa(machine, texts) ?? { text: describeOtherConfig(machine) }],

@@ -13,6 +13,10 @@ import {
 } from "../../resources/config/machine_config.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
+import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { findDifferences } from "./differences.ts";
 
 function configOf(controlPlane: string, ca = "old"): string {
@@ -90,5 +94,26 @@ Deno.test("an adopted machine's newer Talos is reported only if the backup shows
       found.some(({ text }) => text.includes("was upgraded to Talos 1.13.9")),
       isReported,
     );
+  }
+});
+
+Deno.test("a machine that joined with a newer Talos upgrades no cluster whose control plane answers", async () => {
+  for (const [connected, expected] of [[true, "1.12.11"], [false, "1.13.9"]] as const) {
+    const state = createState({ store: openMemoryStore() }, []);
+    const config = configOf("10.0.0.1");
+    const labels = { [LABEL_CLUSTER]: "one", [LABEL_CONTROL_PLANE_ROLE]: "" };
+    await putResource(state, Cluster, { id: "one", spec: { talosVersion: "1.12.11" } });
+    await putResource(state, OfferedTalosVersion, { id: "1.13.9", spec: { version: "1.13.9" } });
+    await putResource(state, ClusterMachine, { id: "cp", labels, spec: {} });
+    await putResource(state, MachineStatus, { id: "cp", spec: { talosVersion: "v1.12.11" } });
+    await putResource(state, TalosSessionStatus, { id: "cp", spec: { connected } });
+    await putResource(state, TalosSessionStatus, { id: "m", spec: { connected: true } });
+    const data = new TextEncoder().encode(config);
+    await putResource(state, ClusterMachineConfig, { id: "m", spec: { data } });
+    const read = { machine: "m", config, talosVersion: "1.13.9", schematic: "" };
+    const found = findDifferences(state, "one", read);
+    for (const { record } of found) await record?.();
+    strictEqual(peekResource(state, Cluster, "one")?.spec.talosVersion, expected);
+    strictEqual(found.filter(({ text }) => text.includes("Talos 1.13.9")).length, 1);
   }
 });

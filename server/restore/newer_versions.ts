@@ -2,8 +2,8 @@
 
 /**
  * Detects Talos and Kubernetes upgrades made after the restored state was backed up. The desired
- * version is raised to the running version, so that resuming the cluster never downgrades a
- * machine.
+ * version is raised to the running version, so that resuming the cluster never undoes an
+ * upgrade.
  *
  * @module
  */
@@ -21,9 +21,11 @@ import {
   KubernetesRollout,
   narrowStep,
 } from "../../resources/kubernetes/upgrade.ts";
-import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { talosOf } from "../../resources/talos/compatibility.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { COMPONENTS } from "../../talos/config/kubernetes_components.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
@@ -83,6 +85,28 @@ export function findNewerTalos(
         record: () => raise(state, cluster, "talosVersion", version),
       },
   ];
+}
+
+/**
+ * The same for a machine that joined after the backup, which may have brought its version along.
+ * Control planes are upgraded first, so an older one that answers tells whether the cluster was.
+ */
+export function findNewerTalosOfNewMember(
+  state: StateCore,
+  cluster: string,
+  read: ReadBack,
+): Difference[] {
+  const found = findNewerTalos(state, cluster, read);
+  const labels = { [LABEL_CLUSTER]: cluster, [LABEL_CONTROL_PLANE_ROLE]: "" };
+  const hasOlderControlPlane = listResources(state, ClusterMachine, labels).some(({ metadata }) => {
+    const version = peekResource(state, MachineStatus, metadata.id)?.spec.talosVersion;
+    return metadata.id !== read.machine && version && compare(version, read.talosVersion) < 0 &&
+      peekResource(state, TalosSessionStatus, metadata.id)?.spec.connected;
+  });
+  if (found.length === 0 || !hasOlderControlPlane) return found;
+  const text = `machine ${read.machine} joined after the backup, and runs Talos ` +
+    `${read.talosVersion}: to keep that version, make sure that the cluster has it before you resume`;
+  return [{ text }];
 }
 
 /** Reports a machine that was rolled back after the backup. */

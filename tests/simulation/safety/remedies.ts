@@ -275,7 +275,10 @@ const COMMANDS: Readonly<Record<string, Step>> = {
     args.includes("--install") && backups.readopt({ install: true }),
   "cluster set": decline,
   "cluster recover": decline,
-  "cluster upgrade": decline,
+  // A restored server cannot know that it has itself installed the version that is to be undone.
+  "cluster upgrade": (site, reading) =>
+    site.backups.hasRestored && reading.problem.code === "TalosVersionDiffers" &&
+    reading.args.includes("--retry") && run(site, reading),
   "backup create": decline,
   "backup restore": decline,
   async "machine reboot"(site, reading) {
