@@ -8,6 +8,7 @@ import {
   type StagedUpgradeSpec,
   StagedUpgradeSpec_Phase as Phase,
 } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
+import { checkRoundOf } from "./staged_upgrade.ts";
 
 /** The unfinished clusters of the present wave, or between two waves those that hold the next. */
 export function listAwaited({ phase, clusters, waves }: StagedUpgradeSpec): StagedCluster[] {
@@ -30,6 +31,11 @@ export function hasTurn(
 ): boolean {
   if (state === State.PENDING) return baselineMs > 0;
   return state === State.UPGRADED || stepStartedMs > 0 || settings?.change !== undefined;
+}
+
+/** Whether an awaited cluster only has to pass its health checks, which no locked machine holds. */
+export function isChecking(cluster: StagedCluster): boolean {
+  return cluster.state === State.UPGRADED || checkRoundOf(cluster) !== undefined;
 }
 
 /** Whether the staged upgrade can still continue without a cluster. */

@@ -37,6 +37,7 @@ import { findHold, type Hold, type HoldState } from "../../../resources/maintena
 import { isFailing, keyOfChange } from "../../../resources/rollout/machine_rollouts.ts";
 import { isAwaited } from "../../../resources/rollout/participants.ts";
 import { PodRestartStatus } from "../../../resources/rotation/rotation.ts";
+import { isChecking } from "../../../resources/staged_upgrades/awaited.ts";
 import { isRequestFor } from "../../safety/guards/pending_operations.ts";
 import {
   describeRollout,
@@ -123,7 +124,7 @@ function stagedUpgrades(facts: OperationFacts): UnfinishedOperation[] {
   const isReady = peekResource(state, ClusterStatus, id)?.spec.ready;
   const stages = listStages(state, id).filter(({ hasTurn }) => hasTurn || !isReady);
   return stages.map(({ upgrade, entry, hasTurn }) => {
-    const locks = listOwn(facts, MachineSetNode)
+    const locks = (isChecking(entry) ? [] : listOwn(facts, MachineSetNode))
       .map(({ metadata: node }) => findHold({}, "modify", { node }));
     const held = findHold(holds, "startOperation", { nowMs }) ?? locks.find(Boolean);
     const { hold } = holding(held, !hasTurn);

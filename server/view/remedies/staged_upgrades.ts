@@ -12,7 +12,8 @@ import {
   NO_LOSS,
   type Remedy,
 } from "../../../resources/reasons/remedy.ts";
-import { checkRoundOf, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { isChecking } from "../../../resources/staged_upgrades/awaited.ts";
+import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn } from "../../../resources/staged_upgrades/summary.ts";
 import { MAX_COMMANDS, type Situation } from "./situation.ts";
 
@@ -47,9 +48,10 @@ export function adviseLateStage({ reader, cluster }: Situation, upgrade: string)
   const entry = peekResource(reader, StagedUpgrade, upgrade)?.spec.clusters
     .find(({ name }) => name === cluster);
   if (entry === undefined) return [];
-  const isChecking = entry.state === State.UPGRADED || checkRoundOf(entry) !== undefined;
   return [
-    ...isChecking ? [manualRemedy(FIX_HEALTH_CHECK.description, "fixHealthCheck", NO_LOSS)] : [],
+    ...isChecking(entry)
+      ? [manualRemedy(FIX_HEALTH_CHECK.description, "fixHealthCheck", NO_LOSS)]
+      : [],
     skip(upgrade, cluster),
   ];
 }

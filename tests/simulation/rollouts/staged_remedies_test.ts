@@ -62,6 +62,8 @@ Deno.test("a health check without an answer ends the wait, and calls for a perso
   );
   fixture.commandTimeoutMinutes = 12;
   match(await fixture.refused(`${PATCH} --wait`, SYSCTL), /needs you: .*"shop" has no answer/);
+  await fixture.ctl("rollout skip worker-1");
+  await fixture.wait(1);
   const { text, steps } = await explain(fixture, "one");
   match(text, /^Action required: .*made no progress for 3m: .*"shop" has no answer/);
   deepStrictEqual(steps, ["fixHealthCheck", "rollout skip fleet/up/one"]);
