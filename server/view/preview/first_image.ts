@@ -47,6 +47,8 @@ export async function predictFirstImageRisks(
 function predictSchematic(facts: ImageRiskFacts, joinArgs: readonly string[]): string | undefined {
   const { running, requested, site } = facts;
   if (!running || !needsNextSchematic(facts) || joinArgs.length === 0) return undefined;
+  // The arguments that an upgrade keeps depend on the configuration that is applied by then.
+  if (running.isInstalled) return undefined;
   const isUnread = running.schematic !== "" && running.text === "";
   if (isUnread || (requested.schematic ?? running.schematic) !== running.schematic) {
     return undefined;
