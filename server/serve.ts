@@ -209,13 +209,14 @@ async function startParts(
   watchDisks(context, state, report, audit);
   const isIdle = (): boolean => runtime.isIdle;
   const writes = openWritePath(context, apiPort.authorizer, state, machines, kubernetes, isIdle);
-  startEvents(context, state, writes.events);
+  const isResynced = (): boolean => knowsAllProblems(state, runtime);
+  startEvents(context, state, writes.events, isResynced);
   const runtime = startControllers(context, { state, backend }, machines, kubernetes, {
     ...writes,
     apiUrl: apiPort.url,
   });
   watchLoad(context, () => runtime.isWaitingForCpu, report);
-  startFleetMetrics(context, state, machines.talos, () => knowsAllProblems(state, runtime));
+  startFleetMetrics(context, state, machines.talos, isResynced);
   const provisionPort = await openProvision(context, state, material, machines, audit);
   if (config.netboot.enabled) (await import("./start/netboot.ts")).startNetboot(context, state);
   const { adminLink } = await serveApi(context, apiPort, state, machines, gateway, runtime, writes);

@@ -70,6 +70,7 @@ export function startEvents(
   context: Context,
   state: StateCore,
   pages: EventPages,
+  isResynced: () => boolean,
 ): void {
   const { clock, log, cleanup } = context;
   cleanup.use(
@@ -80,6 +81,7 @@ export function startEvents(
       log,
       fleet: sharedFleet(context, state),
       scan: scanOf(context, state),
+      isResynced,
       secretsOf: (machine) => knownTokens(state, machine),
     }),
   );

@@ -125,6 +125,7 @@ async function measureIdle(machines: number): Promise<void> {
   const pages = new EventPages(state, clock, WEEK_MS);
   await using _recorder = new EventRecorder({
     ...{ state, clock, fleet, pages, log: silentLogger, secretsOf: () => [] },
+    isResynced: () => true,
     scan: (joinedMs) => scan(joinedMs).finally(() => scanned.resolve()),
   });
   /** The CPU time and the virtual time until a scan has ended. */

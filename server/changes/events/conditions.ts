@@ -39,9 +39,15 @@ export class ConditionTracker {
   /**
    * Records the events of a scan, and returns whether others are about to become due.
    *
-   * @param observedMs Since when all machines are observed; `Infinity` while they reconnect.
+   * @param since When all machines were observed, and all resources checked; `Infinity` before.
    */
-  track(scanned: Scanned, wording: Wording, nowMs: number, observedMs: number): boolean {
+  track(
+    scanned: Scanned,
+    wording: Wording,
+    nowMs: number,
+    since: { readonly observedMs: number; readonly resyncedMs: number },
+  ): boolean {
+    const { observedMs, resyncedMs } = since;
     const pages = this.#pages;
     const [previous, pending] = [this.#differsSinceMs, new Map<string, number>()];
     const present = new Set<string>();
@@ -66,7 +72,8 @@ export class ConditionTracker {
         }
         const sinceMs = previous.get(name) ?? nowMs;
         const outcome = outcomeOf(scanned, cluster, open);
-        const isUnconfirmed = this.#inherited.has(name) && nowMs < observedMs + REDISCOVERY_MS;
+        const isUnconfirmed = this.#inherited.has(name) &&
+          nowMs < Math.max(observedMs, resyncedMs) + REDISCOVERY_MS;
         if (!outcome && (isUnconfirmed || nowMs - sinceMs < EVENT_DELAY_MS)) {
           pending.set(name, sinceMs);
           continue;

@@ -41,6 +41,8 @@ export interface RecorderOptions extends Pick<Wording, "secretsOf"> {
   readonly pages: EventPages;
   readonly fleet: Fleet;
   readonly scan: Scan;
+  /** Whether the controllers have checked every resource since the start. */
+  readonly isResynced: () => boolean;
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -82,6 +84,7 @@ export class EventRecorder implements AsyncDisposable {
   #isChanged = true;
   #scanned = { atMs: -Infinity, restMs: 0, nextMs: 0 };
   #observedMs = Infinity;
+  #resyncedMs = Infinity;
   #hasFailed = false;
 
   constructor(options: RecorderOptions) {
@@ -171,15 +174,17 @@ export class EventRecorder implements AsyncDisposable {
   }
 
   async #scan(wording: Wording): Promise<void> {
-    const { state, scan, clock } = this.#options;
+    const { state, scan, clock, isResynced } = this.#options;
     const atMs = clock.nowMs();
     this.#isChanged = false;
     this.#scanned = { atMs, restMs: 0, nextMs: SCAN_MS.pending };
     if (this.#observedMs === Infinity && (await findUnobserved(readerOf(state))).length === 0) {
       this.#observedMs = latestMs(clock);
     }
+    if (this.#resyncedMs === Infinity && isResynced()) this.#resyncedMs = latestMs(clock);
     const scanned = await scan(atMs - JOINED_MS);
-    const isPending = this.#tracker.track(scanned, wording, latestMs(clock), this.#observedMs);
+    const since = { observedMs: this.#observedMs, resyncedMs: this.#resyncedMs };
+    const isPending = this.#tracker.track(scanned, wording, latestMs(clock), since);
     const { machines, waits } = this.#lease.suspects;
     const idleMs = machines.size + waits.size > 0 ? WAITING_SCAN_MS : SCAN_MS.idle;
     this.#scanned = {

@@ -58,6 +58,7 @@ async function startRecording(cleanup: AsyncDisposableStack) {
       ...{ state, clock, fleet, pages: open(), log: silentLogger },
       scan: createScan({ state, clock, fleet: () => fleet({}), problems, expiries: () => [] }),
       secretsOf: () => [SECRET],
+      isResynced: () => site.isResynced,
     });
     return async () => {
       await recorder[Symbol.asyncDispose]();
@@ -114,9 +115,12 @@ Deno.test("a problem that a restart forgets is not resolved before it can be fou
   const forget = () => removeResource(site.state, ControllerWait, "w");
   await report();
   deepStrictEqual(await after(MINUTE), ["a: REDACTED is wrong"]);
+  site.isResynced = false;
   await restart(() => Promise.all([forget(), site.setReconnecting(true)]));
-  deepStrictEqual(await after(5 * MINUTE), []);
+  deepStrictEqual(await after(2 * MINUTE), []);
   await site.setReconnecting(false);
+  deepStrictEqual(await after(3 * MINUTE), []);
+  site.isResynced = true;
   deepStrictEqual(await after(1.5 * MINUTE), []);
   await report();
   deepStrictEqual(await after(MINUTE), []);
