@@ -152,6 +152,10 @@ class Life {
 
   async #step(repairRate: number): Promise<void> {
     const { machines, chance } = this.#site.world;
+    // No check can see a loss during the removal of another member. The oracle judges that removal.
+    for (const machine of machines.filter(({ isDead, etcd }) => isDead && !etcd?.isGivenUp)) {
+      if (!canBeLost(machine, machines)) [machine.isDead, machine.isSwitchedOff] = [false, true];
+    }
     for (const machine of machines) if (chance.happens(repairRate)) machine.switchOn();
     await this.#site.step();
   }
