@@ -335,12 +335,12 @@ async function checkHealth(
     : findDisruptionWait(inputs.disruption, operationId)
     ? findYield(inputs.disruption, operationId) ?? findInPlaceYield(operationId, inputs)
     : check?.refusal;
-  const returnsSlot = refusal !== undefined || isSlotOutdated(inputs) ||
+  const needsOtherSlot = refusal !== undefined ||
     slotState.slot?.wave !== undefined &&
       outgrowsWave({ ...inputs, nodeChange: await findNodeChange(machine, inputs, reader) });
-  if (isApplying && !returnsSlot) return { check };
+  if (isApplying && !needsOtherSlot && !isSlotOutdated(inputs)) return { check };
   const verdict = verdictOf(inputs.verdicts, LAST_CALL.ofConfig(current));
-  const mustYield = refusal !== undefined && !inputs.admission.hasFailed;
+  const mustYield = needsOtherSlot && !inputs.admission.hasFailed;
   const probes = isStillUnchanged(inputs, mustYield) ? {} : inputs.admission;
   return { check, refusal, riskHold, verdict: withProbes(verdict, probes) };
 }

@@ -142,3 +142,17 @@ Deno.test("workers take turns if a change reboots them against the effect table"
   ok(site.workers.every((each) => site.live.calls.to(each, "reboot").length === 1));
   deepStrictEqual(site.live.world.problems, []);
 });
+
+Deno.test("a canary whose change reboots it returns the slot that it has from a wave", async () => {
+  await using site = await start(2);
+  const [first, second] = site.workers;
+  ok(first && second);
+  await site.publish(LABEL);
+  await site.run(() => site.having(LABEL).length === 2);
+  // The machine in the wave is then the only possible canary.
+  await site.live.user.setLock(first, true);
+  await site.publish('machine: {nodeLabels: {a: "1"}, udev: {rules: [b]}}');
+  const hasRebooted = () => site.live.calls.to(second, "reboot").length > 0;
+  await site.run(hasRebooted, 200);
+  site.live.expect("the canary reboots", hasRebooted());
+});
