@@ -18,10 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/rollout_record.proto.
  */
 export const file_batuta_rollout_record: GenFile = /*@__PURE__*/
-  fileDesc(
-    "ChtiYXR1dGEvcm9sbG91dF9yZWNvcmQucHJvdG8SBmJhdHV0YSLZAwoLUm9sbG91dFNwZWMSCgoCaWQYASABKAkSJQoGY2hhbmdlGAIgASgLMhUuYmF0dXRhLlJvbGxvdXRDaGFuZ2USIwoFY2F1c2UYAyABKAsyFC5iYXR1dGEuUm9sbG91dENhdXNlEiwKB291dGNvbWUYBCABKA4yGy5iYXR1dGEuUm9sbG91dFNwZWMuT3V0Y29tZRIrCgdzdGFydGVkGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIpCgVlbmRlZBgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoIbWFjaGluZXMYByADKAsyGy5iYXR1dGEuUm9sbG91dFNwZWMuTWFjaGluZRpYCgdNYWNoaW5lEgoKAmlkGAEgASgJEisKBXBoYXNlGAIgASgOMhwuYmF0dXRhLk1hY2hpbmVSb2xsb3V0LlBoYXNlEhQKDGhhc19yZWNlaXZlZBgDIAEoCCJjCgdPdXRjb21lEg8KC1BST0dSRVNTSU5HEAASCgoGRkFJTEVEEAESDwoLUk9MTEVEX0JBQ0sQAhINCglTVUNDRUVERUQQAxILCgdQQVJUSUFMEAQSDgoKU1VQRVJTRURFRBAFItUBCg1Sb2xsb3V0Q2hhbmdlEigKBGtpbmQYASABKA4yGi5iYXR1dGEuUm9sbG91dENoYW5nZS5LaW5kEg8KB3N1YmplY3QYAiABKAkSEAoIcmV2aXNpb24YAyABKAkidwoES2luZBIKCgZDT05GSUcQABIJCgVQQVRDSBABEgoKBlNFQ1JFVBACEgwKCFNFVFRJTkdTEAMSCQoFVEFMT1MQBBIJCgVJTUFHRRAFEg4KCktVQkVSTkVURVMQBhIKCgZSRUJPT1QQBxIMCghST1RBVElPThAIIpcBCgxSb2xsb3V0Q2F1c2USDAoEdHlwZRgBIAEoCRIKCgJpZBgCIAEoCRIMCgRuYW1lGAMgASgJEgwKBHZlcmIYBCABKAkSDgoGbnVtYmVyGAUgASgEEg4KBmF1dGhvchgGIAEoCRIPCgd0aW1lX21zGAcgASgBEg8KB21hbmFnZXIYCCABKAkSDwoHY2x1c3RlchgJIAEoCSKZAgoYTWFjaGluZVJvbGxvdXRTdGF0dXNTcGVjEigKCHJvbGxvdXRzGAEgAygLMhYuYmF0dXRhLk1hY2hpbmVSb2xsb3V0EkMKDGF2YWlsYWJpbGl0eRgCIAEoDjItLmJhdHV0YS5NYWNoaW5lUm9sbG91dFN0YXR1c1NwZWMuQXZhaWxhYmlsaXR5EiYKB2Rlc2lyZWQYAyADKAsyFS5iYXR1dGEuUm9sbG91dENoYW5nZRIWCg5hcHBsaWVkX3NoYTI1NhgEIAEoCSJOCgxBdmFpbGFiaWxpdHkSDQoJQVZBSUxBQkxFEAASDwoLVU5SRUFDSEFCTEUQARIKCgZMT0NLRUQQAhISCg5PVVRfT0ZfU0VSVklDRRADIpwECg5NYWNoaW5lUm9sbG91dBIlCgZjaGFuZ2UYASABKAsyFS5iYXR1dGEuUm9sbG91dENoYW5nZRIrCgVwaGFzZRgCIAEoDjIcLmJhdHV0YS5NYWNoaW5lUm9sbG91dC5QaGFzZRIqCgZxdWV1ZWQYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCHJlY2VpdmVkGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIVCg1pc19zdXBlcnNlZGVkGAUgASgIEg8KB2lzX2hlbGQYBiABKAgSEQoJaXNfY2FuYXJ5GAcgASgIEh4KEXByZXZpb3VzX3JldmlzaW9uGAggASgJSACIAQESFQoNY29uZmlnX3NoYTI1NhgJIAEoCRIOCgZ0YXJnZXQYCiABKAkSEgoKaXNfc2tpcHBlZBgLIAEoCBIXCg9icmVha3Nfd29ya2xvYWQYDCABKAgilgEKBVBoYXNlEgoKBlFVRVVFRBAAEgwKCEFQUExZSU5HEAESDQoJVkVSSUZZSU5HEAISCgoGUEFTU0VEEAMSDQoJVU5DSEFOR0VEEAQSDAoIUkVKRUNURUQQBRIKCgZGQUlMRUQQBhIMCghERUdSQURFRBAHEhAKDFJPTExJTkdfQkFDSxAIEg8KC1JPTExFRF9CQUNLEAlCFAoSX3ByZXZpb3VzX3JldmlzaW9uIvICChpQcm9ncmVzc0RlYWRsaW5lU3RhdHVzU3BlYxJACgpvcGVyYXRpb25zGAEgAygLMiwuYmF0dXRhLlByb2dyZXNzRGVhZGxpbmVTdGF0dXNTcGVjLk9wZXJhdGlvbhqRAgoJT3BlcmF0aW9uEgsKA2tleRgBIAEoCRIMCgRraW5kGAIgASgJEg8KB3JvbGxvdXQYAyABKAkSRgoFc3RlcHMYBCADKAsyNy5iYXR1dGEuUHJvZ3Jlc3NEZWFkbGluZVN0YXR1c1NwZWMuT3BlcmF0aW9uLlN0ZXBzRW50cnkSDwoHaWRsZV9tcxgFIAEoARIrCgdjb3VudGVkGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCgtpc19leGNlZWRlZBgHIAEoCBIPCgdhdHRlbXB0GAggASgJGiwKClN0ZXBzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgNOgI4AWIGcHJvdG8z",
-    [file_google_protobuf_timestamp],
-  );
+  fileDesc("ChtiYXR1dGEvcm9sbG91dF9yZWNvcmQucHJvdG8SBmJhdHV0YSLZAwoLUm9sbG91dFNwZWMSCgoCaWQYASABKAkSJQoGY2hhbmdlGAIgASgLMhUuYmF0dXRhLlJvbGxvdXRDaGFuZ2USIwoFY2F1c2UYAyABKAsyFC5iYXR1dGEuUm9sbG91dENhdXNlEiwKB291dGNvbWUYBCABKA4yGy5iYXR1dGEuUm9sbG91dFNwZWMuT3V0Y29tZRIrCgdzdGFydGVkGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIpCgVlbmRlZBgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoIbWFjaGluZXMYByADKAsyGy5iYXR1dGEuUm9sbG91dFNwZWMuTWFjaGluZRpYCgdNYWNoaW5lEgoKAmlkGAEgASgJEisKBXBoYXNlGAIgASgOMhwuYmF0dXRhLk1hY2hpbmVSb2xsb3V0LlBoYXNlEhQKDGhhc19yZWNlaXZlZBgDIAEoCCJjCgdPdXRjb21lEg8KC1BST0dSRVNTSU5HEAASCgoGRkFJTEVEEAESDwoLUk9MTEVEX0JBQ0sQAhINCglTVUNDRUVERUQQAxILCgdQQVJUSUFMEAQSDgoKU1VQRVJTRURFRBAFItUBCg1Sb2xsb3V0Q2hhbmdlEigKBGtpbmQYASABKA4yGi5iYXR1dGEuUm9sbG91dENoYW5nZS5LaW5kEg8KB3N1YmplY3QYAiABKAkSEAoIcmV2aXNpb24YAyABKAkidwoES2luZBIKCgZDT05GSUcQABIJCgVQQVRDSBABEgoKBlNFQ1JFVBACEgwKCFNFVFRJTkdTEAMSCQoFVEFMT1MQBBIJCgVJTUFHRRAFEg4KCktVQkVSTkVURVMQBhIKCgZSRUJPT1QQBxIMCghST1RBVElPThAIIpcBCgxSb2xsb3V0Q2F1c2USDAoEdHlwZRgBIAEoCRIKCgJpZBgCIAEoCRIMCgRuYW1lGAMgASgJEgwKBHZlcmIYBCABKAkSDgoGbnVtYmVyGAUgASgEEg4KBmF1dGhvchgGIAEoCRIPCgd0aW1lX21zGAcgASgBEg8KB21hbmFnZXIYCCABKAkSDwoHY2x1c3RlchgJIAEoCSKZAgoYTWFjaGluZVJvbGxvdXRTdGF0dXNTcGVjEigKCHJvbGxvdXRzGAEgAygLMhYuYmF0dXRhLk1hY2hpbmVSb2xsb3V0EkMKDGF2YWlsYWJpbGl0eRgCIAEoDjItLmJhdHV0YS5NYWNoaW5lUm9sbG91dFN0YXR1c1NwZWMuQXZhaWxhYmlsaXR5EiYKB2Rlc2lyZWQYAyADKAsyFS5iYXR1dGEuUm9sbG91dENoYW5nZRIWCg5hcHBsaWVkX3NoYTI1NhgEIAEoCSJOCgxBdmFpbGFiaWxpdHkSDQoJQVZBSUxBQkxFEAASDwoLVU5SRUFDSEFCTEUQARIKCgZMT0NLRUQQAhISCg5PVVRfT0ZfU0VSVklDRRADIpwECg5NYWNoaW5lUm9sbG91dBIlCgZjaGFuZ2UYASABKAsyFS5iYXR1dGEuUm9sbG91dENoYW5nZRIrCgVwaGFzZRgCIAEoDjIcLmJhdHV0YS5NYWNoaW5lUm9sbG91dC5QaGFzZRIqCgZxdWV1ZWQYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCHJlY2VpdmVkGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIVCg1pc19zdXBlcnNlZGVkGAUgASgIEg8KB2lzX2hlbGQYBiABKAgSEQoJaXNfY2FuYXJ5GAcgASgIEh4KEXByZXZpb3VzX3JldmlzaW9uGAggASgJSACIAQESFQoNY29uZmlnX3NoYTI1NhgJIAEoCRIOCgZ0YXJnZXQYCiABKAkSEgoKaXNfc2tpcHBlZBgLIAEoCBIXCg9icmVha3Nfd29ya2xvYWQYDCABKAgilgEKBVBoYXNlEgoKBlFVRVVFRBAAEgwKCEFQUExZSU5HEAESDQoJVkVSSUZZSU5HEAISCgoGUEFTU0VEEAMSDQoJVU5DSEFOR0VEEAQSDAoIUkVKRUNURUQQBRIKCgZGQUlMRUQQBhIMCghERUdSQURFRBAHEhAKDFJPTExJTkdfQkFDSxAIEg8KC1JPTExFRF9CQUNLEAlCFAoSX3ByZXZpb3VzX3JldmlzaW9uIvICChpQcm9ncmVzc0RlYWRsaW5lU3RhdHVzU3BlYxJACgpvcGVyYXRpb25zGAEgAygLMiwuYmF0dXRhLlByb2dyZXNzRGVhZGxpbmVTdGF0dXNTcGVjLk9wZXJhdGlvbhqRAgoJT3BlcmF0aW9uEgsKA2tleRgBIAEoCRIMCgRraW5kGAIgASgJEg8KB3JvbGxvdXQYAyABKAkSRgoFc3RlcHMYBCADKAsyNy5iYXR1dGEuUHJvZ3Jlc3NEZWFkbGluZVN0YXR1c1NwZWMuT3BlcmF0aW9uLlN0ZXBzRW50cnkSDwoHaWRsZV9tcxgFIAEoARIrCgdjb3VudGVkGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCgtpc19leGNlZWRlZBgHIAEoCBIPCgdhdHRlbXB0GAggASgJGiwKClN0ZXBzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgNOgI4AWIGcHJvdG8z", [file_google_protobuf_timestamp]);
 
 /**
  * One change of a cluster's desired state, on its way to the machines.
@@ -389,9 +386,7 @@ export enum MachineRolloutStatusSpec_Availability {
 /**
  * Describes the enum batuta.MachineRolloutStatusSpec.Availability.
  */
-export const MachineRolloutStatusSpec_AvailabilitySchema: GenEnum<
-  MachineRolloutStatusSpec_Availability
-> = /*@__PURE__*/
+export const MachineRolloutStatusSpec_AvailabilitySchema: GenEnum<MachineRolloutStatusSpec_Availability> = /*@__PURE__*/
   enumDesc(file_batuta_rollout_record, 3, 0);
 
 /**
@@ -569,77 +564,72 @@ export type ProgressDeadlineStatusSpec = Message<"batuta.ProgressDeadlineStatusS
  * Describes the message batuta.ProgressDeadlineStatusSpec.
  * Use `create(ProgressDeadlineStatusSpecSchema)` to create a new message.
  */
-export const ProgressDeadlineStatusSpecSchema: GenMessage<
-  ProgressDeadlineStatusSpec
-> = /*@__PURE__*/
+export const ProgressDeadlineStatusSpecSchema: GenMessage<ProgressDeadlineStatusSpec> = /*@__PURE__*/
   messageDesc(file_batuta_rollout_record, 5);
 
 /**
  * @generated from message batuta.ProgressDeadlineStatusSpec.Operation
  */
-export type ProgressDeadlineStatusSpec_Operation =
-  & Message<"batuta.ProgressDeadlineStatusSpec.Operation">
-  & {
-    /**
-     * Unique within the cluster: the change of a rollout, or else the kind.
-     *
-     * @generated from field: string key = 1;
-     */
-    key: string;
+export type ProgressDeadlineStatusSpec_Operation = Message<"batuta.ProgressDeadlineStatusSpec.Operation"> & {
+  /**
+   * Unique within the cluster: the change of a rollout, or else the kind.
+   *
+   * @generated from field: string key = 1;
+   */
+  key: string;
 
-    /**
-     * The `kind` of the Operation in the cluster's progress, "drain" or "staged".
-     *
-     * @generated from field: string kind = 2;
-     */
-    kind: string;
+  /**
+   * The `kind` of the Operation in the cluster's progress, "drain" or "staged".
+   *
+   * @generated from field: string kind = 2;
+   */
+  kind: string;
 
-    /**
-     * The ID of its stored rollout or its staged upgrade; empty if it has none.
-     *
-     * @generated from field: string rollout = 3;
-     */
-    rollout: string;
+  /**
+   * The ID of its stored rollout or its staged upgrade; empty if it has none.
+   *
+   * @generated from field: string rollout = 3;
+   */
+  rollout: string;
 
-    /**
-     * The furthest step of each of its tasks. A repeated step is no progress.
-     *
-     * @generated from field: map<string, uint32> steps = 4;
-     */
-    steps: { [key: string]: number };
+  /**
+   * The furthest step of each of its tasks. A repeated step is no progress.
+   *
+   * @generated from field: map<string, uint32> steps = 4;
+   */
+  steps: { [key: string]: number };
 
-    /**
-     * The time without progress until `counted`, in which the server ran and nothing held it.
-     *
-     * @generated from field: double idle_ms = 5;
-     */
-    idleMs: number;
+  /**
+   * The time without progress until `counted`, in which the server ran and nothing held it.
+   *
+   * @generated from field: double idle_ms = 5;
+   */
+  idleMs: number;
 
-    /**
-     * Absent while it is held.
-     *
-     * @generated from field: google.protobuf.Timestamp counted = 6;
-     */
-    counted?: Timestamp | undefined;
+  /**
+   * Absent while it is held.
+   *
+   * @generated from field: google.protobuf.Timestamp counted = 6;
+   */
+  counted?: Timestamp | undefined;
 
-    /**
-     * @generated from field: bool is_exceeded = 7;
-     */
-    isExceeded: boolean;
+  /**
+   * @generated from field: bool is_exceeded = 7;
+   */
+  isExceeded: boolean;
 
-    /**
-     * Changes when a user tries the operation again.
-     *
-     * @generated from field: string attempt = 8;
-     */
-    attempt: string;
-  };
+  /**
+   * Changes when a user tries the operation again.
+   *
+   * @generated from field: string attempt = 8;
+   */
+  attempt: string;
+};
 
 /**
  * Describes the message batuta.ProgressDeadlineStatusSpec.Operation.
  * Use `create(ProgressDeadlineStatusSpec_OperationSchema)` to create a new message.
  */
-export const ProgressDeadlineStatusSpec_OperationSchema: GenMessage<
-  ProgressDeadlineStatusSpec_Operation
-> = /*@__PURE__*/
+export const ProgressDeadlineStatusSpec_OperationSchema: GenMessage<ProgressDeadlineStatusSpec_Operation> = /*@__PURE__*/
   messageDesc(file_batuta_rollout_record, 5, 0);
+
