@@ -6,6 +6,7 @@ import type { TrackedWorkload } from "../../../proto/gen/batuta/drain_pb.ts";
 import { isExempt, takeBaseline } from "./baseline.ts";
 import type { DrainFacts, DrainRequest, RolloutContext, RolloutNodes } from "./facts.ts";
 import { advanceFailure, withoutInterruptedDiagnosis } from "./failures.ts";
+import { overlapSinceMsOf } from "./handover.ts";
 import { unpack } from "./stored_workloads.ts";
 import { countReady, isCrashLooping, isSettled, trackWorkload } from "./tracking.ts";
 
@@ -70,9 +71,18 @@ export function updateWorkloads(
     pods.map((pod) => isCrashLooping(pod, context) ? { ...pod, isReady: true } : pod),
   ]));
   for (const fresh of takeBaseline({ ...cluster, nodes, replicas }, replicas.keys())) {
-    const { pin, isReplicated, isSpread, expectedReady, wanted } = records.get(fresh.name) ??
-      withReplicaCount(fresh, context);
-    records.set(fresh.name, { ...fresh, pin, isReplicated, isSpread, expectedReady, wanted });
+    const { pin, isReplicated, isSpread, expectedReady, wanted, overlapSinceMs } =
+      records.get(fresh.name) ??
+        withReplicaCount(fresh, context);
+    records.set(fresh.name, {
+      ...fresh,
+      pin,
+      isReplicated,
+      isSpread,
+      expectedReady,
+      wanted,
+      overlapSinceMs,
+    });
   }
   for (const [name, before] of records) {
     const pods = cluster.replicas.get(name) ?? [];
@@ -104,7 +114,7 @@ function withReplicaCount(
   });
   return hasBroken
     ? { ...record, isReplicated: true, isSpread: true }
-    : { ...record, isReplicated: ready > 1 };
+    : { ...record, isReplicated: ready > 1, overlapSinceMs: overlapSinceMsOf(pods, context.nowMs) };
 }
 
 /** A second patch that joins an unfinished one must not take a replica that the first had to keep. */

@@ -174,6 +174,15 @@ Deno.test("no drain waits for a standby that was ready during a change of the le
   strictEqual(await outcomeOf(rollout), "abcd - 1");
 });
 
+Deno.test("a change of the leader at the start of a rollout does not stop it", async () => {
+  const app = web("cd", { kind: "leaderOnly" });
+  const rollout = start("patch", "abcd", app);
+  app.isHandingOver = true;
+  rollout.cluster.advance(4_000);
+  rollout.onStep = () => void (app.isHandingOver = false);
+  strictEqual(await outcomeOf(rollout), "abcd - 1");
+});
+
 Deno.test("a standby that was ready at the eviction of its leader stops no rollout", async () => {
   const outcomes = [["none", "abcd - 1"], ["missingConfigMap", "ab ReplicaNotReady 1"]] as const;
   for (const [fault, outcome] of outcomes) {

@@ -15,6 +15,7 @@ import {
 } from "../../safety/timers.ts";
 import { countNodes } from "./baseline.ts";
 import type { RolloutContext, Workload } from "./facts.ts";
+import { hasHandedOver, overlapSinceMsOf } from "./handover.ts";
 import { countWanted, type Replica } from "./replicas.ts";
 
 /** The nodes' allocatable memory varies by less than this between two kernels. */
@@ -176,7 +177,9 @@ function trackReplicas(
     pods.length < record.wanted;
   const isOnOneNode = ready.length > 1 && countNodes(pods) === 1 && !mayLackPods;
   return {
-    isReplicated: record.isReplicated || lasting.length > 1,
+    ...!record.isReplicated && lasting.length > 1 &&
+      { isReplicated: true, overlapSinceMs: overlapSinceMsOf(pods, nowMs) },
+    ...hasHandedOver({ record, pods }, context) && { isReplicated: false, overlapSinceMs: 0 },
     isSpread: countNodes(ready) > 1 || (record.isSpread && !isOnOneNode),
     isVerified: record.isVerified ||
       steady.some(({ node }) => changed.has(node) && !disrupted.has(node)),
