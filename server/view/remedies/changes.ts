@@ -65,6 +65,8 @@ function undo({ cluster }: Situation, rollouts: readonly RolloutSpec[]): Remedy[
   return rollouts.flatMap(({ id, change, cause }) => {
     const names = change && UNDOABLE[change.kind];
     if (change === undefined || names === undefined) return [];
+    // These are undone through the write that caused them. The image of a new member has none.
+    if ([Kind.SETTINGS, Kind.IMAGE].includes(change.kind) && !cause?.number) return [];
     const noun = change.kind === Kind.PATCH ? `${names.noun} "${change.subject}"` : names.noun;
     const reboots = change.kind === Kind.TALOS || change.kind === Kind.IMAGE;
     const loses = `that change, on every machine${reboots ? REBOOTS : ""}`;
