@@ -194,6 +194,17 @@ const CONCURRENCY = 256;
 /** Creates the controller. Its finalizer keeps a ClusterMachine until the machine is reset. */
 export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): Controller {
   const checkImage = createInstallCheck(ports);
+  const gatherMembership = async (
+    machine: Resource<typeof ClusterMachine>,
+    reader: ReaderOf<typeof INPUTS>,
+    { inputs, signal }: { readonly inputs: FactsOf<typeof INPUTS>; readonly signal: AbortSignal },
+  ) => {
+    const removal = isLeaving(machine, inputs)
+      ? await gatherRemovalFacts(machine, inputs, reader, { ports, signal })
+      : undefined;
+    const facts = { ...inputs, stage: inputs.live?.stage, removal };
+    return { removal, configOfNewMember: await readConfigOfNewMember(ports.talos, facts, signal) };
+  };
   return defineController({
     name: "config.ClusterMachineConfigStatusController",
     primary: ClusterMachine,
@@ -208,13 +219,6 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
         { ...options.inputs, stage: options.inputs.live?.stage },
         options.signal,
       ),
-      configOfNewMember: isLeaving(machine, options.inputs)
-        ? undefined
-        : await readConfigOfNewMember(
-          ports.talos,
-          { ...options.inputs, stage: options.inputs.live?.stage },
-          options.signal,
-        ),
       unexpectedConfig: isLeaving(machine, options.inputs)
         ? undefined
         : await readUnexpectedConfig(ports.talos, options.inputs, options.signal),
@@ -244,12 +248,7 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
       readLock: async () => await readInputs({ lock: CLUSTER_LOCK }, machine, reader),
       silentSinceMs: silentSince(options.inputs) ?? ports.clock.nowMs(),
       ...momentOf(ports.clock),
-      removal: !isLeaving(machine, options.inputs) ? undefined : await gatherRemovalFacts(
-        machine,
-        options.inputs,
-        reader,
-        { ports, signal: options.signal },
-      ),
+      ...await gatherMembership(machine, reader, options),
     }),
     plan: planClusterMachineConfigStatus,
     act: async (_machine, action, { signal, facts }) => {
@@ -281,7 +280,9 @@ export function planClusterMachineConfigStatus(
   machine: Resource<typeof ClusterMachine>,
   facts: AddressFacts & GateFacts & ImportFacts & DriftFacts & RunningConfigFacts,
 ): Plan<typeof ClusterMachineConfigStatus, ConfigAction> {
-  if (facts.removal !== undefined) return planRemoval(machine, facts, facts.removal);
+  if (facts.removal !== undefined) {
+    return planRunningConfig(machine, facts) ?? planRemoval(machine, facts, facts.removal);
+  }
   if (facts.current?.spec.removal !== undefined) {
     return { ...kept(machine, facts.current, { removal: undefined }), retryAfterMs: 0 };
   }

@@ -25,6 +25,7 @@ import { loadConfig } from "../../../talos/config/config_load.ts";
 import { redactedRunningText, redactedText } from "../../config/config_text.ts";
 import { wasConfigured } from "../../config/install/installation_plan.ts";
 import type { ConfigAction, ConfigStatusFacts } from "../config_facts.ts";
+import type { RemovalFacts } from "../removal/removal_facts.ts";
 import { type ImportFacts, isBeingImported } from "./adoption_plan.ts";
 
 /** Whether the machine has shown a certificate of its cluster. */
@@ -38,15 +39,20 @@ export interface RunningConfigFacts {
   readonly configOfNewMember?: { readonly sha256: string; readonly redacted: string } | undefined;
 }
 
-/** Reads a running configuration that differs from the first generated one. Others are not called. */
+/**
+ * Reads a running configuration that differs from the first generated one. Others are not called.
+ * That of a leaving machine counts even if it is equal, because only a configured machine is wiped.
+ */
 export async function readConfigOfNewMember(
   talos: Pick<TalosApi, "readConfiguration">,
   facts: Pick<ConfigStatusFacts, "config" | "current" | "target" | "stage"> & ImportFacts & {
     readonly isAuthenticated: boolean;
+    readonly removal?: Pick<RemovalFacts, "isDetached" | "isForced"> | undefined;
   },
   signal: AbortSignal,
 ): Promise<RunningConfigFacts["configOfNewMember"]> {
-  const { config, current, target, stage, isAuthenticated } = facts;
+  const { config, current, target, stage, isAuthenticated, removal } = facts;
+  if (removal?.isDetached || removal?.isForced) return;
   const isUp = stage === Stage.MACHINE_STAGE_RUNNING || stage === Stage.MACHINE_STAGE_BOOTING;
   if (!isUp || !isAuthenticated || wasConfigured(current) || isBeingImported(facts)) return;
   if (target === undefined || !config?.spec.data.length) return;
@@ -54,7 +60,7 @@ export async function readConfigOfNewMember(
   const redacted = text && redactedRunningText(text, config.spec.data);
   if (!text || !redacted) return;
   const changes = differences(loadConfig(redactedText(config.spec.data)), loadConfig(redacted));
-  if (changes.length === 0) return;
+  if (changes.length === 0 && removal === undefined) return;
   return { sha256: createHash("sha256").update(text).digest("hex"), redacted };
 }
 
