@@ -143,7 +143,7 @@ function checkSkew(world: World): void {
   }
 }
 
-/** The user reverts an upgrade that has failed, or whose probes lost their peer. All must then run one version. */
+/** The user reverts an upgrade that has failed, or whose probes had no ready peer. All must then run one version. */
 async function rest(site: RolloutSite): Promise<void> {
   const { world } = site;
   const endMs = world.nowMs + REST_MS;
@@ -152,9 +152,7 @@ async function rest(site: RolloutSite): Promise<void> {
     const { version, activity, error, reason } = world.get(KubernetesRollout).spec;
     const wanted = world.get(Cluster).spec.kubernetesVersion;
     const probes = peekResource(world.state, ClusterProbeStatus, CLUSTER)?.spec;
-    const isUntested = probes?.upgrades.some(({ untested }) =>
-      untested?.peer && !listMembers(world).some(({ nodeName }) => nodeName === untested.peer)
-    );
+    const isUntested = probes?.upgrades.some(({ untested }) => untested?.peer);
     if ((error !== "" || isUntested) && wanted !== version) {
       await site.user.requestVersion("kubernetesVersion", version);
     }

@@ -12,6 +12,7 @@ import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statu
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { ConfigRollback, heldPatches } from "../../../resources/config/config_rollback.ts";
 import { ConfigSecret, secretId } from "../../../resources/config/config_secret.ts";
 import * as L from "../../../resources/labels.ts";
 import { SiderolinkAPIConfig } from "../../../resources/link/join_config.ts";
@@ -78,6 +79,8 @@ export class Writers {
   readonly #site: RolloutSite;
   readonly #world: World;
   #serial = 0;
+  /** Whether a mistake outside the patches has been made, with which a good patch may be rolled back. */
+  #hasOtherCause = false;
 
   constructor(site: RolloutSite) {
     this.#site = site;
@@ -145,6 +148,7 @@ export class Writers {
   /** Sets the secret with the address of the time server. */
   async setSecret(isBad: boolean): Promise<void> {
     this.#world.note(`a ${isBad ? "bad" : "good"} secret`);
+    this.#hasOtherCause ||= isBad;
     await this.#site.user.put(ConfigSecret, secretId(CLUSTER, "ntp"), {
       spec: { value: hostOf(isBad, ++this.#serial) },
       labels: IN_CLUSTER,
@@ -160,6 +164,7 @@ export class Writers {
   async changeSite(isBad: boolean): Promise<void> {
     const revision = String(++this.#serial);
     this.#world.note(`${isBad ? "bad" : "good"} site settings`);
+    this.#hasOtherCause ||= isBad;
     const endpoints = [`http://${hostOf(isBad, this.#serial)}`];
     await this.#site.user.put(SiteRevision, revision, {
       spec: { mirrors: [{ registry: "ghcr.io", endpoints, skipFallback: true }] },
@@ -171,6 +176,7 @@ export class Writers {
   async moveServer(isBad: boolean): Promise<void> {
     const host = `server${++this.#serial}.${isBad ? "invalid" : "example"}`;
     this.#world.note(`the server moves to ${host}`);
+    this.#hasOtherCause ||= isBad;
     await this.#site.user.put(SiderolinkAPIConfig, "config", {
       spec: { machineApiAdvertisedUrl: `grpc://${host}:8090`, eventsPort: 8091, logsPort: 8092 },
     });
@@ -199,6 +205,10 @@ export class Writers {
       await this.changeSite(false);
     }
     if (isDead(this.#site.list(SiderolinkAPIConfig)[0]?.spec)) await this.moveServer(false);
+    const held = this.#site.list(ConfigRollback).flatMap(({ spec }) => heldPatches(spec));
+    if (this.#hasOtherCause && held.length > 0 && !held.some((id) => id.startsWith("bad"))) {
+      await this.#site.user.rollout({ verb: "resume", target: `${CLUSTER}/config` });
+    }
     // A restored state can be older than the machines, and the server does not downgrade them.
     const patchOf = (version = "") => Number(version.split(".")[2]);
     const wanted = patchOf(this.#site.list(Cluster)[0]?.spec.talosVersion);
