@@ -56,6 +56,7 @@ const DESCRIPTIONS = {
   undoAny: "Undo the unfinished change.",
   undoBreaking: "Undo the change that breaks the workload.",
   undoFinishedUpgrade: "Return to the earlier version, if the upgrade is the cause.",
+  retryRolledBack: "Try the change again once the machine has recovered, if the failure had another cause.",
   retryUpgrade: "Try the upgrade again, if the failure had another cause.",
   alignVersions: "If another tool has upgraded the machine, upgrade the cluster to that version, or return the machine to the cluster's.",
   repairCanary: "If the change was not the cause, repair the canary.",

@@ -181,7 +181,7 @@ export const RolloutReason = defineReasons({
       (pods.length > 10 ? ` and ${pods.length - 10} more` : ""),
     description: "A config patch broke this machine, so the machine gets its earlier patches " +
       "back. The patch is unchanged, and reaches no further machine.",
-    remedies: [Fitted.undoHeld, RETRY_PATCHES],
+    remedies: [Fitted.undoHeld, Fitted.retryRolledBack],
   },
   RollbackProposed: {
     severity: "actionRequired",

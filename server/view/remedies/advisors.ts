@@ -23,6 +23,7 @@ import {
   ConfigVerification,
   RebootVerification,
 } from "../../../resources/config/config_verification.ts";
+import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
@@ -87,6 +88,7 @@ import {
   FIX_HEALTH_CHECK,
   FIX_REFUSAL,
   RELAX_BUDGET,
+  RETRY_PATCHES,
 } from "../../../resources/reasons/advice.ts";
 import { fillIn } from "../../../resources/reasons/declared_remedies.ts";
 import type { AdvisorName } from "../../../resources/reasons/fitted_remedies.ts";
@@ -144,6 +146,15 @@ async function adviseFailedGate(situation: Situation): Promise<Remedy[]> {
   return remedies.length === 0 && failsHealthCheck
     ? [fillIn(FIX_HEALTH_CHECK, {}, machines.map(({ id }) => id))]
     : remedies;
+}
+
+/** A retry on a machine that its rollback has not repaired would only be rolled back again. */
+function retryRolledBack({ reader, cluster, machines }: Situation): Remedy[] {
+  const isBroken = machines.some(({ id, flags }) => {
+    const rollback = peekResource(reader, ConfigRollback, id)?.spec;
+    return rollback?.restored && !rollback.isComplete && !(flags & MachineFlag.READY);
+  });
+  return isBroken ? [] : [fillIn(RETRY_PATCHES, { cluster }, machines.map(({ id }) => id))];
 }
 
 /** A drain can be late for any blocker. Only a working kubelet ends a pod or detaches a volume. */
@@ -208,6 +219,7 @@ export function createAdvisors(
     undoAny: undoUnfinished(Kind.PATCH, Kind.SETTINGS, Kind.TALOS, Kind.IMAGE, Kind.KUBERNETES),
     undoBreaking,
     undoFinishedUpgrade,
+    retryRolledBack,
     retryUpgrade,
     alignVersions,
     repairCanary: adviseFailedCanary,

@@ -38,3 +38,20 @@ Deno.test("explain offers no undo for a rollback of Kubernetes that fails", asyn
   await fixture.ctl("rollout undo one/kubernetes --no-wait");
   doesNotMatch(await explainFailure(), /rollout undo one\/kubernetes/);
 });
+
+Deno.test("explain offers no retry of a patch while its rollback has not repaired the machine", async () => {
+  await using fixture = await startFixture({ controlPlanes: 1, workers: 1, spares: 0 });
+  const { site } = fixture;
+  await fixture.patch("a", 'machine: {kubelet: {extraArgs: {v: "1"}}}', "--no-wait");
+  const name = await fixture.nextCall("configure", "worker");
+  fixture.crashKubelet(name);
+  await fixture.nextCall("configure", name);
+  await fixture.wait(3);
+  const advice = await fixture.ctl("explain one");
+  match(advice, /Reboot worker-1[^]*PatchRolledBack/);
+  doesNotMatch(advice, /rollout resume/);
+  fixture.machine(name).cutPower(5_000);
+  await site.until("it recovers", () => fixture.machine(name).isReady);
+  await fixture.wait(3);
+  match(await fixture.ctl("explain one"), /rollout resume one\/config/);
+});
