@@ -21,7 +21,7 @@ import {
 import { MachineSetAllocation } from "../../../resources/cluster/machine_set_statuses.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { ANNOTATION_REPLACE, LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { RiskAcknowledgement } from "../../../resources/risk/risk.ts";
+import { approveWaits } from "../world/approvals.ts";
 import { createCluster, createSet, LAYOUT, plugIn } from "../world/cluster.ts";
 import type { RolloutSite } from "../world/site.ts";
 import { CLUSTER, setOf } from "../world/world.ts";
@@ -180,16 +180,7 @@ export async function resolveBlockers(site: RolloutSite): Promise<void> {
       await replaceResource(state, MachineSetNode, node, { spec: {}, annotations });
     }
   }
-  for (const { id, code, reason } of site.server?.waits ?? []) {
-    const cluster = peekResource(state, ClusterMachine, id)?.metadata.labels[LABEL_CLUSTER];
-    const [, risk] = APPROVED_CODES.includes(code) && /rollout approve ([\w-]+)/.exec(reason) || [];
-    if (risk === undefined || cluster === undefined) continue;
-    site.world.command("approves", risk);
-    await site.user.put(RiskAcknowledgement, risk, {
-      spec: {},
-      labels: { [LABEL_CLUSTER]: cluster },
-    });
-  }
+  await approveWaits(site, APPROVED_CODES);
   const isShort = listResources(state, MachineSetAllocation).some(({ spec }) => spec.missing > 0);
   if (isShort && !machines.some(({ id }) => isFree(id) && !lost.includes(id))) plugIn(site.world);
 }

@@ -25,6 +25,7 @@ import { FIRST_VERSION, type Machine } from "../world/machine.ts";
 import { CLUSTER, setOf, STEP_MS } from "../world/world.ts";
 import { isDown, limitBadFlags, limitUnavailable, requireTurns } from "./availability.ts";
 import { itemAt } from "./cell.ts";
+import { approveWaits } from "../world/approvals.ts";
 import { startCluster } from "../world/cluster.ts";
 import { MINUTE_MS, type RolloutSite } from "../world/site.ts";
 
@@ -41,6 +42,9 @@ const LOSS_RATES = [0, 0, 0.05, 0.2] as const;
 
 /** The cluster must converge within this time for each machine: its reboots and many back-offs. */
 const REST_MS = 10 * MINUTE_MS;
+
+/** How often the user looks for a request to approve, once the faults have stopped. */
+const APPROVAL_MS = 5 * MINUTE_MS;
 
 /** A machine that is down is unlocked after this time, before the rollout would skip it. */
 const LOCKED_AND_DOWN_MS = MINUTE_MS;
@@ -200,11 +204,13 @@ export class Life implements AsyncDisposable {
     for (const machine of world.machines) setUnplugged(machine, false);
     for (const machine of this.#locked.keys()) await this.#lock(machine, false);
     const listAll = (): string[] => [...this.#listUnfinished(), ...listOthers()];
-    const hasEnded = await site.pass(
-      REST_MS * world.machines.length,
-      () => world.problems.length > 0 || listAll().length === 0,
-    );
-    if (!hasEnded) world.violate("progress", listAll().join(", "));
+    const endMs = world.nowMs + REST_MS * world.machines.length;
+    const hasEnded = (): boolean => world.problems.length > 0 || listAll().length === 0;
+    while (!await site.pass(APPROVAL_MS, hasEnded)) {
+      if (world.nowMs >= endMs) return world.violate("progress", listAll().join(", "));
+      // A canary cannot test a change while the other node of its probes is unplugged.
+      await approveWaits(site, ["ChangeUntested"]);
+    }
   }
 
   #hasLastSettings({ config, isControlPlane }: Machine): boolean {
