@@ -3,11 +3,11 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { deepStrictEqual } from "node:assert/strict";
-import { jobCalls } from "../../../adapters/kubernetes/jobs.ts";
-import { parseTree, type Tree } from "../../../adapters/kubernetes/objects.ts";
-import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
-import { HookRun_Phase as Phase, HookRunSchema } from "../../../proto/gen/batuta/hook_pb.ts";
-import { pollHookJob } from "./hook_job.ts";
+import { jobCalls } from "../../adapters/kubernetes/jobs.ts";
+import { parseTree, type Tree } from "../../adapters/kubernetes/objects.ts";
+import type { KubernetesTarget } from "../../adapters/kubernetes/target.ts";
+import { HookRun_Phase as Phase, HookRunSchema } from "../../proto/gen/batuta/hook_pb.ts";
+import { pollHookJob } from "../../controllers/rollout/disruption/hook_job.ts";
 
 const jobOf = (image: string) => `spec: {template: {spec: {containers: [{image: ${image}}]}}}`;
 const BEFORE = create(HookRunSchema, { hook: "a", beforeJob: jobOf("a"), afterJob: jobOf("b") });
