@@ -38,7 +38,8 @@ export function wasUseless(
 ): boolean {
   const last = results.find((each) => each.machine === machine);
   if (last === undefined) return false;
-  const freedNothing = last.afterBytes > 0.95 * last.beforeBytes;
+  // A file that has grown meanwhile does not show what the defragmentation has freed.
+  const freedNothing = Math.abs(last.afterBytes - last.beforeBytes) < 0.05 * last.beforeBytes;
   const hasSameData = Math.abs(inUseBytes - last.inUseBytes) < 0.1 * last.inUseBytes;
   const hasGrown = sizeBytes > 1.01 * last.afterBytes;
   return freedNothing && hasSameData && !hasGrown;

@@ -188,6 +188,15 @@ Deno.test("a defragmentation that frees nothing is not repeated", async () => {
   strictEqual(await site.pass(4_000), "b c a");
 });
 
+Deno.test("a member whose file has filled during its defragmentation is defragmented again", async () => {
+  const { etcd, hooks, fill, pass } = createSite();
+  hooks.onDefragment = () => {
+    fill(etcd.inUse);
+    Object.assign(hooks, { helps: false, onDefragment: () => hooks.helps = true });
+  };
+  strictEqual(await pass(1_200), "b b c a disarm");
+});
+
 Deno.test("a failed call ends the run, and the next one waits for an hour", async () => {
   const site = createSite();
   site.hooks.onDefragment = () => {
