@@ -27,6 +27,8 @@ import {
   LABEL_MACHINE_REQUEST_SET,
   LABEL_MACHINE_SET,
   LABEL_READY_TO_USE,
+  LABEL_RELEASED,
+  LABEL_REQUEST_IN_USE,
   LABEL_STATIC_MACHINE,
   LABEL_TALOS_VERSION,
   LABEL_WORKER_ROLE,
@@ -39,6 +41,7 @@ import {
   MaintenanceTask,
   MaintenanceTaskStatus,
 } from "../../../resources/machine/maintenance_task.ts";
+import { InfraMachineRegistration } from "../../../resources/provider/infra_machine.ts";
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
@@ -54,6 +57,7 @@ export const CANDIDATE_INPUTS = {
   searched: lookup(
     Cluster,
     ClusterConfigVersion,
+    InfraMachineRegistration,
     Link,
     MachineClass,
     MachineRequest,
@@ -184,7 +188,8 @@ export async function whyNotFree(
   if (!spec.connected) return "not connected";
   if (!spec.maintenance) return "not in maintenance mode";
   if (!(LABEL_READY_TO_USE in labels)) return "not ready to use";
-  if (await isBeingDeprovisioned(id, reader)) return "being deprovisioned";
+  const hasLeftOwnSet = Boolean(madeFor) && madeFor === set && await wasUsed(id, reader);
+  if (hasLeftOwnSet || await isBeingDeprovisioned(id, reader)) return "being deprovisioned";
   return version === undefined ? undefined : whyCannotInstall(status, version);
 }
 
@@ -193,4 +198,10 @@ async function isBeingDeprovisioned(id: string, reader: CandidateReader): Promis
   const request = (await reader.find(Link, id))?.metadata.labels[LABEL_MACHINE_REQUEST];
   if (request === undefined) return false;
   return (await reader.find(MachineRequest, request))?.metadata.phase !== "running";
+}
+
+/** A set deletes the request of a machine that has left it, but only some seconds later. */
+async function wasUsed(id: string, reader: CandidateReader): Promise<boolean> {
+  const { labels = {} } = (await reader.find(InfraMachineRegistration, id))?.metadata ?? {};
+  return LABEL_RELEASED in labels || LABEL_REQUEST_IN_USE in labels;
 }

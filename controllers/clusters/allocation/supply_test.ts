@@ -12,6 +12,8 @@ import {
   LABEL_MACHINE_REQUEST_SET,
   LABEL_MACHINE_SET,
   LABEL_READY_TO_USE,
+  LABEL_RELEASED,
+  LABEL_REQUEST_IN_USE,
   LABEL_STATIC_MACHINE,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
@@ -20,6 +22,7 @@ import {
   MaintenanceTask,
   MaintenanceTaskStatus,
 } from "../../../resources/machine/maintenance_task.ts";
+import { InfraMachineRegistration } from "../../../resources/provider/infra_machine.ts";
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { findDemand, whyNotFree } from "./candidates.ts";
 import { findSupply } from "./supply.ts";
@@ -125,6 +128,15 @@ Deno.test("whyNotFree() names the cause, for a set and for a user", async () => 
     [{ arrange: node({ phase: "tearingDown" }) }, "still leaving a set", "in a cluster"],
     [{ labels: madeFor("workers"), arrange: rival(1, "workers") }, "", "made for another set"],
     [{ labels: madeFor("pool") }, ""],
+    ...[LABEL_RELEASED, LABEL_REQUEST_IN_USE].flatMap((label): typeof rows => {
+      const used: Arrange = (put) =>
+        put(InfraMachineRegistration, "m", {}, { labels: { [label]: "" } });
+      const arrange: Arrange = (put) => [used(put), rival(1, "workers")(put)];
+      return [
+        [{ labels: madeFor("workers"), arrange }, "being deprovisioned", "made for another set"],
+        [{ labels: madeFor("pool"), arrange: used }, ""],
+      ];
+    }),
     [{ labels: { [LABEL_STATIC_MACHINE]: "" } }, "not accepted, not wiped or cordoned"],
     [{ labels: { ...READY, [LABEL_STATIC_MACHINE]: "" }, spec: { connected: false } }, ""],
     [{ arrange: task(Step.INSTALL) }, "being installed or upgraded"],
