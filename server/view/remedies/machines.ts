@@ -19,6 +19,7 @@ import {
   LABEL_NODE_NAME,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { BOOT_TIMEOUT_MS } from "../../../resources/machine/machine_state.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { subcommandToEndDrain } from "../../../resources/maintenance/drains.ts";
@@ -32,6 +33,7 @@ import {
 } from "../../../resources/reasons/remedy.ts";
 import { queuedRollouts } from "../../../resources/rollout/machine_rollouts.ts";
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
+import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
 import { isQuorum } from "../../../controllers/safety/etcd/quorum.ts";
 import { findQuorumLoss, hasQuorumWithout, isPoweredOff, listVoters } from "../fleet/quorum.ts";
 import { isConnected, type Row } from "../fleet/row.ts";
@@ -147,7 +149,8 @@ export function restoreAddress(situation: Situation): Remedy[] {
 export function restart({ reader, machines, cluster }: Situation): Remedy[] {
   const voters = listVoters(reader, cluster);
   const labels = { [LABEL_CLUSTER]: cluster, [LABEL_CONTROL_PLANE_ROLE]: "" };
-  const planes = listResources(reader, ClusterMachineStatus, labels).filter(staysInCluster);
+  const planes = listResources(reader, ClusterMachineStatus, labels).filter(staysInCluster)
+    .filter(({ metadata }) => !isKeptFromJoining(reader, metadata.id));
   const isHealthyPair = planes.length <= 2 && voters.length === 2 &&
     voters.every(({ health }) => health === "healthy");
   const isNeeded = (machine: Row): boolean => {
@@ -156,7 +159,9 @@ export function restart({ reader, machines, cluster }: Situation): Remedy[] {
     );
     return isVoting && voters.length > 1 && !isHealthyPair && !hasQuorumWithout(reader, machine);
   };
-  const machine = machines.find((each) => isConnected(each) && !isNeeded(each));
+  const machine = machines.find((each) =>
+    isConnected(each) && !isNeeded(each) && !isKeptFromJoining(reader, each.id)
+  );
   if (machine === undefined) return [];
   const restarted = { reader, cluster, machines: [machine] };
   const reboot = commandRemedy(
@@ -167,6 +172,13 @@ export function restart({ reader, machines, cluster }: Situation): Remedy[] {
   );
   const checks = checkSilent(restarted);
   return [...checks.length > 0 ? checks : [reboot], ...powerCycle(restarted)];
+}
+
+/** Whether a new machine waits for another one, whose repair then cannot wait for it. */
+function isKeptFromJoining(reader: Situation["reader"], id: string): boolean {
+  return peekResource(reader, MachineStatus, id)?.spec.maintenance === true &&
+    listResources(reader, ControllerWait, { [LABEL_ITEM_ID]: id })
+      .some(({ spec }) => spec.severity === "blocked");
 }
 
 /** A Talos API that does not answer is no evidence that its machine needs a reboot. */

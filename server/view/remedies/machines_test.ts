@@ -4,8 +4,11 @@ import { deepStrictEqual, match } from "node:assert/strict";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { Remedy } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import * as label from "../../../resources/labels.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { idOf, StagedCluster } from "../explain/testing_cluster.ts";
 
 const WORKER = idOf("worker-1");
@@ -26,4 +29,25 @@ Deno.test("a machine is advised to return to service only once", async () => {
   const after = await adviseOutOfService(true);
   deepStrictEqual(after.map(({ action }) => action), ["manual"]);
   match(after[0]?.description ?? "", /Wait until worker-1 is ready.*15 minutes/);
+});
+
+Deno.test("one of two etcd members is rebooted only if the third control plane waits for it", async () => {
+  const adviseReboots = async (isBlocked: boolean): Promise<string[]> => {
+    const labels = { [label.LABEL_CONTROL_PLANE_ROLE]: "" };
+    const cluster = new StagedCluster({ "cp-2": "withoutKubelet" })
+      .put(MachineStatus, idOf("cp-3"), {
+        labels,
+        spec: { connected: true, maintenance: true, cluster: "prod" },
+      })
+      .put(ClusterMachineStatus, idOf("cp-3"), {
+        labels,
+        annotations: { [label.ANNOTATION_ETCD_HEALTH]: "not a member of etcd" },
+        spec: {},
+      });
+    if (isBlocked) cluster.wait(RolloutReason.RolloutStopped("cp-2 is unhealthy"), "cp-3");
+    const remedies = (await cluster.explain()).flatMap((problem) => problem.remedies);
+    return [...new Set(remedies.flatMap(({ args }) => args[1] === "reboot" ? args[2] ?? [] : []))];
+  };
+  deepStrictEqual(await adviseReboots(true), [idOf("cp-2")]);
+  deepStrictEqual(await adviseReboots(false), []);
 });
