@@ -47,9 +47,9 @@ export function listVoters(reader: Reader, cluster: string): Voter[] {
   const labels = { [LABEL_CLUSTER]: cluster, [LABEL_CONTROL_PLANE_ROLE]: "" };
   return listResources(reader, ClusterMachineStatus, labels).flatMap((member): Voter[] => {
     const machine = reader.findMachine(member.metadata.id);
-    const isMember = isEtcdMember(member) && memberStateOf(member) !== "departed" &&
-      !hasLeftEtcd(reader, member);
+    const isMember = isEtcdMember(member) && memberStateOf(member) !== "departed";
     if (machine === undefined || !isMember || stale.includes(machine.id)) return [];
+    if ((member.spec.isRemoved || !isConnected(machine)) && hasLeftEtcd(reader, member)) return [];
     if (isConnected(machine) && isEtcdRunning(member)) {
       return [{ machine, health: etcdFaultOf(member) === "" ? "healthy" : "unhealthy" }];
     }
@@ -60,9 +60,8 @@ export function listVoters(reader: Reader, cluster: string): Voter[] {
 /** A restored server does not know of a removal since its backup, but etcd's list of members does. */
 function hasLeftEtcd(
   reader: Reader,
-  { metadata, spec }: Resource<typeof ClusterMachineStatus>,
+  { metadata }: Resource<typeof ClusterMachineStatus>,
 ): boolean {
-  if (!spec.isRemoved) return false;
   const { members = [], error = "" } =
     peekResource(reader, EtcdRoster, metadata.labels[LABEL_MACHINE_SET] ?? "")?.spec ?? {};
   return error === "" && members.length > 0 &&

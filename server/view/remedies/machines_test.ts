@@ -4,6 +4,7 @@ import { deepStrictEqual, match } from "node:assert/strict";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { Remedy } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { EtcdRoster } from "../../../resources/cluster/control_plane.ts";
 import * as label from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
@@ -50,4 +51,16 @@ Deno.test("one of two etcd members is rebooted only if the third control plane w
   };
   deepStrictEqual(await adviseReboots(true), [idOf("cp-2")]);
   deepStrictEqual(await adviseReboots(false), []);
+});
+
+Deno.test("a lost control plane that etcd no longer lists does not count against the quorum", async () => {
+  const offersReplacement = async (listed: readonly ("cp-1" | "cp-2" | "cp-3")[]) => {
+    const members = listed.map((name) => ({ machine: idOf(name) }));
+    // The ID of a roster is that of the machine set, which these machines leave empty.
+    const problems = await new StagedCluster({ "cp-2": "disconnected", "cp-3": "disconnected" })
+      .put(EtcdRoster, "", { spec: { members } }).explain();
+    return problems.some(({ remedies }) => remedies.some(({ args }) => args[1] === "replace"));
+  };
+  deepStrictEqual(await offersReplacement(["cp-1", "cp-2", "cp-3"]), false);
+  deepStrictEqual(await offersReplacement(["cp-1"]), true);
 });
