@@ -70,7 +70,16 @@ export class Patches {
   /** Whether the machine still has a change that the user has taken back. */
   isRevertDue({ config }: Pick<Machine, "config">): boolean {
     const outdated = config?.patches.filter((text) => !this.#texts.includes(text)) ?? [];
-    return outdated.some((text) => this.#undoneTexts.has(text));
+    const undoing = this.#isUndoing ? this.#listUnstored() : [];
+    return outdated.some((text) => this.#undoneTexts.has(text)) ||
+      undoing.some((text) => config?.patches.includes(text));
+  }
+
+  /** The texts that an undo has replaced. It can reach a machine before its command has ended. */
+  #listUnstored(): string[] {
+    return this.resources.flatMap(({ id, spec: { data } }) =>
+      peekResource(this.#world.state, ConfigPatch, id)?.spec.data === data ? [] : data
+    );
   }
 
   /** Whether the user wants this text, or did when a call that arrives now was sent. */
