@@ -73,6 +73,7 @@ import {
   selectInstallDisk,
   skipWorkers,
 } from "./machines.ts";
+import { fixFailedChecks } from "./failed_checks.ts";
 import {
   addThirdControlPlane,
   cancelRemovals,
@@ -143,9 +144,10 @@ async function adviseFailedGate(situation: Situation): Promise<Remedy[]> {
     ) ||
       peekResource(reader, HealthGateFailure, id)?.spec.isOfCluster;
   });
-  return remedies.length === 0 && failsHealthCheck
+  if (remedies.length > 0) return remedies;
+  return failsHealthCheck
     ? [fillIn(FIX_HEALTH_CHECK, {}, machines.map(({ id }) => id))]
-    : remedies;
+    : fixFailedChecks(situation, true);
 }
 
 /** A retry on a machine that its rollback has not repaired would only be rolled back again. */

@@ -9,12 +9,14 @@ import { manualRemedy, NO_LOSS, type Remedy } from "../../../resources/reasons/r
 import type { Row } from "../fleet/row.ts";
 import { namesOf, type Situation } from "./situation.ts";
 
-/** Lists repairs for the failures that prove nothing about the change. */
-export function fixFailedChecks({ reader, machines }: Situation): Remedy[] {
+/** Lists repairs for the failures that prove nothing about the change, or for all if none is left to undo. */
+export function fixFailedChecks({ reader, machines }: Situation, isUndone = false): Remedy[] {
   const failing = (...checks: readonly string[]): Row[] =>
     machines.filter(({ id }) =>
       peekResource(reader, MachineObservation, id)?.spec.failedChecks
-        .some(({ check, item, isInconclusive }) => checks.includes(check) && item && isInconclusive)
+        .some(({ check, item, isInconclusive }) =>
+          checks.includes(check) && item && (isInconclusive || isUndone)
+        )
     );
   const [withPods, withChecks] = [failing("pods", "daemon-sets"), failing("health-checks")];
   const fixPod = `Fix the error of the pod that is not ready on ${namesOf(...withPods)}.`;

@@ -5,6 +5,7 @@ import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { Remedy } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { EtcdRoster } from "../../../resources/cluster/control_plane.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import * as label from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
@@ -63,4 +64,14 @@ Deno.test("a lost control plane that etcd no longer lists does not count against
   };
   deepStrictEqual(await offersReplacement(["cp-1", "cp-2", "cp-3"]), false);
   deepStrictEqual(await offersReplacement(["cp-1"]), true);
+});
+
+Deno.test("a pod that fails the health gate is to be fixed if no change is left to undo", async () => {
+  const message = "pod shop/web-1 is not ready (CreateContainerConfigError)";
+  const failedChecks = [{ check: "pods", item: "shop/web/", message }];
+  const problems = await new StagedCluster()
+    .put(MachineObservation, WORKER, { spec: { failedChecks } })
+    .wait(RolloutReason.HealthGateFailed("its last change", message), "worker-1")
+    .explain();
+  deepStrictEqual(problems.map(({ remedies }) => remedies[0]?.action), ["fixWorkload"]);
 });
