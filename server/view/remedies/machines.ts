@@ -42,6 +42,7 @@ import { MAX_COMMANDS, namesOf, type Situation } from "./situation.ts";
 import { adviseDiagnosed } from "./diagnosed.ts";
 import { fixFailedChecks } from "./failed_checks.ts";
 import { restoreOnlyControlPlane } from "./control_planes.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 
 /** A Node stays ready for about a minute after its machine has died. */
 const NODE_GRACE_MS = 2 * 60_000;
@@ -160,7 +161,7 @@ export function restart({ reader, machines, cluster }: Situation): Remedy[] {
     return isVoting && voters.length > 1 && !isHealthyPair && !hasQuorumWithout(reader, machine);
   };
   const machine = machines.find((each) =>
-    isConnected(each) && !isNeeded(each) && !isKeptFromJoining(reader, each.id)
+    isConnected(each) && !isNeeded(each) && listJoinBlockers(reader, each.id).length === 0
   );
   if (machine === undefined) return [];
   const restarted = { reader, cluster, machines: [machine] };
@@ -174,11 +175,16 @@ export function restart({ reader, machines, cluster }: Situation): Remedy[] {
   return [...checks.length > 0 ? checks : [reboot], ...powerCycle(restarted)];
 }
 
-/** Whether a new machine waits for another one, whose repair then cannot wait for it. */
+/** The reason codes that hold a new machine in maintenance mode. Its own reboot ends none of them. */
+function listJoinBlockers(reader: Situation["reader"], id: string): string[] {
+  if (!peekResource(reader, MachineStatus, id)?.spec.maintenance) return [];
+  return listResources(reader, ControllerWait, { [LABEL_ITEM_ID]: id })
+    .flatMap(({ spec }) => spec.severity === "blocked" ? spec.code : []);
+}
+
+/** Whether a new machine waits for a broken member, whose repair then cannot wait for it. */
 function isKeptFromJoining(reader: Situation["reader"], id: string): boolean {
-  return peekResource(reader, MachineStatus, id)?.spec.maintenance === true &&
-    listResources(reader, ControllerWait, { [LABEL_ITEM_ID]: id })
-      .some(({ spec }) => spec.severity === "blocked");
+  return listJoinBlockers(reader, id).includes(RolloutReason.RolloutStopped.code);
 }
 
 /** A Talos API that does not answer is no evidence that its machine needs a reboot. */

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match } from "node:assert/strict";
+import type { Reason } from "../../../lib/base/reason.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { Remedy } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
@@ -34,7 +35,7 @@ Deno.test("a machine is advised to return to service only once", async () => {
 });
 
 Deno.test("one of two etcd members is rebooted only if the third control plane waits for it", async () => {
-  const adviseReboots = async (isBlocked: boolean): Promise<string[]> => {
+  const adviseReboots = async (wait?: Reason): Promise<string[]> => {
     const labels = { [label.LABEL_CONTROL_PLANE_ROLE]: "" };
     const cluster = new StagedCluster({ "cp-2": "withoutKubelet" })
       .put(MachineStatus, idOf("cp-3"), {
@@ -46,12 +47,15 @@ Deno.test("one of two etcd members is rebooted only if the third control plane w
         annotations: { [label.ANNOTATION_ETCD_HEALTH]: "not a member of etcd" },
         spec: {},
       });
-    if (isBlocked) cluster.wait(RolloutReason.RolloutStopped("cp-2 is unhealthy"), "cp-3");
+    if (wait) cluster.wait(wait, "cp-3");
     const remedies = (await cluster.explain()).flatMap((problem) => problem.remedies);
     return [...new Set(remedies.flatMap(({ args }) => args[1] === "reboot" ? args[2] ?? [] : []))];
   };
-  deepStrictEqual(await adviseReboots(true), [idOf("cp-2")]);
-  deepStrictEqual(await adviseReboots(false), []);
+  const stop = RolloutReason.RolloutStopped("cp-2 is unhealthy");
+  deepStrictEqual(await adviseReboots(stop), [idOf("cp-2")]);
+  deepStrictEqual(await adviseReboots(), []);
+  deepStrictEqual(await adviseReboots(RolloutReason.ClusterLocked()), []);
+  deepStrictEqual(await adviseReboots(RolloutReason.WaitingForRestoreCheck()), []);
 });
 
 Deno.test("a lost control plane that etcd no longer lists does not count against the quorum", async () => {
