@@ -55,7 +55,7 @@ export const YIELD_MS = 30_000;
 export const YIELDED_MS = MINUTE;
 /** After its return or a failed health check, a machine may be the cause for this long. */
 export const SUSPECT_MS = 60 * MINUTE;
-/** How long others wait for a machine that is locked, off, refused or cannot be uncordoned. */
+/** How long others wait for a machine that is locked, off or refused, and control planes for a failing uncordon. */
 export const SKIPPED_MS = 2 * MINUTE;
 
 /** A machine that still runs this long after a reboot or reset call has not acted on it. */

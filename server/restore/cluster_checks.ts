@@ -11,6 +11,7 @@ import {
   describeUnknownCordon,
   findLiftedCordons,
   hasRecordedDrain,
+  isCordonOfRemoval,
   isCordonTakenOver,
   listCordoned,
 } from "./cordons.ts";
@@ -228,7 +229,9 @@ function updateUnresolved(
   spec.hasUnlistedEtcdMember = unlisted.some(({ spec }) => spec.etcdMemberId !== 0n);
   const recorded = new Set(spec.differences).difference(new Set(spec.unresolved));
   spec.unresolved = [
-    ...spec.cordoned.map((machine) => describeUnknownCordon(state, cluster, machine)),
+    ...spec.cordoned.filter((machine) => !isCordonOfRemoval(state, machine)).map((machine) =>
+      describeUnknownCordon(state, cluster, machine)
+    ),
     ...describeUnresolved(state, cluster, spec),
     ...describeLeftEtcd(state, cluster, members),
   ];
@@ -249,5 +252,7 @@ async function conclude(state: StateCore, id: string): Promise<void> {
     return;
   }
   if (ownsPause) await setPause(state, id, undefined);
-  if (spec.nodes?.isListed) await removeResource(state, RestoreCheck, id);
+  if (spec.nodes?.isListed && spec.cordoned.length === 0) {
+    await removeResource(state, RestoreCheck, id);
+  }
 }

@@ -40,12 +40,20 @@ export function hasRecordedDrain(state: StateView, id: string): boolean {
   return Boolean(cordoned || isDrained) || step === Step.DRAIN;
 }
 
-/** Whether a user's drain or removal has taken the cordon over, with its own budget slot. */
+function isDrainedFor(state: StateView, id: string, purpose: DisruptionPurpose): boolean {
+  return peekResource(state, MachineDisruption, id)?.spec.purpose === purpose &&
+    hasRecordedDrain(state, id);
+}
+
+/** Whether a user's drain, or a removal that can no longer be canceled, has taken the cordon over. */
 export function isCordonTakenOver(state: StateView, id: string): boolean {
-  if (peekResource(state, ClusterMachine, id)?.metadata.phase !== "running") return true;
-  const { purpose } = peekResource(state, MachineDisruption, id)?.spec ?? {};
-  const isRequested = purpose === DisruptionPurpose.DRAIN || purpose === DisruptionPurpose.REMOVAL;
-  return isRequested && hasRecordedDrain(state, id);
+  return peekResource(state, ClusterMachine, id)?.metadata.phase !== "running" ||
+    isDrainedFor(state, id, DisruptionPurpose.DRAIN);
+}
+
+/** Whether a removal uses the cordon for now. If that is canceled or paused, the cordon stays. */
+export function isCordonOfRemoval(state: StateView, id: string): boolean {
+  return isDrainedFor(state, id, DisruptionPurpose.REMOVAL);
 }
 
 /** The message for a cordon that the restored state does not record. */

@@ -200,7 +200,7 @@ const STEPS: Readonly<Record<Step, (situation: Situation) => Move>> = {
     if (!wait && hasSlot && !lacksRolloutSlot(record)) {
       return beginAfterHooks(situation, begin(situation));
     }
-    // The last uncordon has failed. Without a budget slot, the budget does not count the node.
+    // The last uncordon has failed. The node uses the budget for nothing while it waits.
     const isLeftOver = record.cordoned && slot === undefined && situation.hasNode &&
       !isCordonRequested(situation);
     return whileQueued(situation, {

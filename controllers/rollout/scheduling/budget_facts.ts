@@ -74,6 +74,7 @@ import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { asGuarded, findRefusal, type Refusals } from "../../safety/guards/guards.ts";
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 import { CLUSTER_CHECK_INPUTS, findClusterChecks } from "../../safety/evidence/cluster_checks.ts";
+import { cordonOf } from "./leftover_cordons.ts";
 
 /** The external dependencies of the budget. */
 export interface BudgetPorts {
@@ -148,8 +149,12 @@ export async function gatherBudgetFacts(
 
   const statuses = await reader.list(ClusterMachineStatus, { labels: { [LABEL_CLUSTER]: id } });
   const [down, excused]: [Status[], Status[]] = [[], []];
-  // A restored server does not know whether these were drained.
-  const cordoned = inputs.restore?.spec.cordoned ?? [];
+  // A restored server does not know whether these were drained. A removal counts through its slot.
+  const cordoned = (inputs.restore?.spec.cordoned ?? []).filter((machine) =>
+    !facts.current?.grants.some((slot) =>
+      slot.machine === machine && slot.purpose === Purpose.REMOVAL
+    )
+  );
   const isUnavailable = (status: Status): boolean =>
     isDown(status) || cordoned.includes(status.metadata.id);
   for (const status of statuses.filter(isUnavailable)) {
@@ -226,6 +231,7 @@ async function listCandidates(
       hasStarted,
       sinceMs: instantMs(spec.since),
       isControlPlane: LABEL_CONTROL_PLANE_ROLE in labels,
+      cordon: cordonOf(spec),
       limit: limitOfSet(budget, set, purpose),
       holds,
       ...isHeldUnused(spec, holds) && { isHeld: true },

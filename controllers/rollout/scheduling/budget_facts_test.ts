@@ -99,6 +99,20 @@ async function gather(
   );
 }
 
+Deno.test("a candidate has the cordon that its record has", async () => {
+  const cases = [
+    [{}, undefined],
+    [{ cordoned: true }, "kept"],
+    [{ cordoned: true, isUncordonedEarly: true }, undefined],
+    [{ cordoned: true, blockerCode: "DisruptionCallFailed" }, "stuck"],
+  ] as const;
+  for (const [record, cordon] of cases) {
+    const world = createWorld();
+    world.put(MachineDisruption, "w", record);
+    strictEqual((await gather(world)).candidates[0]?.cordon, cordon);
+  }
+});
+
 Deno.test("a machine that is down uses the budget, unless its user or its removal has given it up", async () => {
   const cases = [
     [["ready"], ""],

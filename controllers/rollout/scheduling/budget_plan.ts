@@ -28,10 +28,11 @@ import {
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { AWAY_MS, SKIPPED_MS, SUSPECT_MS, YIELD_MS } from "../../safety/timers.ts";
 import { applies, asGuarded, findRefusal, type Refusals } from "../../safety/guards/guards.ts";
 import { kindOf } from "./wait_kind.ts";
+import { type Cordon, listLeftoverCordons } from "./leftover_cordons.ts";
+import { type CheckResults, whyJobsFail, whyObjectsFail } from "./check_waits.ts";
 
 /** A machine that has a MachineDisruption. */
 export interface Candidate {
@@ -44,6 +45,7 @@ export interface Candidate {
   readonly isBroken: boolean;
   readonly hasStarted: boolean;
   readonly isControlPlane: boolean;
+  readonly cordon?: Cordon | undefined;
   /** How many machines may be down, this one included. */
   readonly limit: number;
   /** `turn` is set for a requested reboot that has no rollout slot, and in a stopped rollout. */
@@ -62,17 +64,8 @@ export interface Candidate {
   readonly slotWantedBy?: "fix" | "patch" | undefined;
 }
 
-/** The last run of a KubernetesHealthCheck. */
-export interface JobResult {
-  readonly name: string;
-  readonly round: string | undefined;
-  readonly isPassed: boolean;
-  /** Why it has failed; empty until then. */
-  readonly failure: string;
-}
-
 /** The inputs of the decision. */
-export interface BudgetFacts {
+export interface BudgetFacts extends CheckResults {
   readonly current: ClusterDisruptionsSpec | undefined;
   readonly candidates: readonly Candidate[];
   /** The machines that were ready once and are not now. */
@@ -83,9 +76,6 @@ export interface BudgetFacts {
   readonly domains?: ReadonlyMap<string, string> | undefined;
   /** A machine's stored status may be outdated, because this server has not tried to reach it. */
   readonly hasUnobserved: boolean;
-  readonly jobs: readonly JobResult[];
-  /** The checks on Kubernetes objects; absent if there are none. `due`: they have not run now. */
-  readonly objectChecks?: "due" | "passed" | { readonly failure: string } | undefined;
   readonly nowMs: number;
 }
 
@@ -277,7 +267,8 @@ function whyOverBudget(candidate: Candidate, ledger: Ledger): Reason | undefined
     const slot = slots.get(machine);
     return slot !== undefined && slot.purpose !== Purpose.DRAIN;
   };
-  const unavailable = [...new Set([...others.map(({ machine }) => machine), ...down])]
+  const slotless = [...down, ...listLeftoverCordons(candidate, ledger)];
+  const unavailable = [...new Set([...others.map(({ machine }) => machine), ...slotless])]
     .filter(isOther);
   if (fits(candidate, unavailable, ledger)) return whyOverDeleteStrategy(candidate, others, ledger);
   // A machine with a slot stops for a machine that has failed, and for earlier slots: its own may
@@ -338,35 +329,6 @@ function whyNotItsTurn(
   return candidate.isControlPlane || fits(candidate, busy, ledger)
     ? undefined
     : DisruptionReason.WaitingForDisruptionBudget(busy);
-}
-
-function checkFailed({ purpose }: Candidate, message: string): Reason {
-  return purpose === Purpose.UPGRADE
-    ? UpgradeReason.UpgradeCheckFailed(message)
-    : DisruptionReason.HealthCheckFailed(message);
-}
-
-function whyObjectsFail(candidate: Candidate, { objectChecks }: BudgetFacts): Reason | undefined {
-  if (objectChecks === undefined || objectChecks === "passed") return undefined;
-  return objectChecks === "due"
-    ? DisruptionReason.WaitingForHealthChecks("the health checks are running")
-    : checkFailed(candidate, objectChecks.failure);
-}
-
-function whyJobsFail(
-  candidate: Candidate,
-  round: string,
-  { jobs }: BudgetFacts,
-): Reason | undefined {
-  const open = jobs.filter((job) => !candidate.skipsJobs && !(job.round === round && job.isPassed))
-    .map((job) => ({ name: job.name, failure: job.round === round ? job.failure : "" }));
-  if (open.length === 0) return undefined;
-  const message = open.map(({ name, failure }) =>
-    `health check "${name}" ${failure === "" ? "is running" : `fails: ${failure}`}`
-  ).join("; ");
-  return open.some(({ failure }) => failure !== "")
-    ? checkFailed(candidate, message)
-    : DisruptionReason.WaitingForHealthChecks(message);
 }
 
 function mayYield({ purpose, sinceMs }: Candidate, nowMs: number): boolean {

@@ -10,6 +10,7 @@ import type { BudgetFacts, Candidate } from "./budget_plan.ts";
 import { candidate, decide, summary } from "./testing_budget.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
 
+const UNCORDON_FAILS = { step: Step.UNCORDON, cordon: "stuck" } as const;
 const HOLDS_A = decide([candidate("a")]);
 const READY = { step: Step.READY };
 const FAILING = { objectChecks: { failure: "ceph is degraded" } };
@@ -41,6 +42,36 @@ const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>
     [candidate("a", { step: Step.UNCORDON }), candidate("b")],
     { current: HOLDS_A, nowMs: 121_000 },
     "b",
+  ],
+  "counts a cordon that has outlasted its slot": [
+    [candidate("a", UNCORDON_FAILS), candidate("b")],
+    { current: HOLDS_A, nowMs: 121_000 },
+    "b:DisruptionBudgetExhausted",
+  ],
+  "counts the cordon of a machine whose next operation is queued": [
+    [candidate("a", { cordon: "kept", sinceMs: 1 }), candidate("b")],
+    {},
+    "a b:DisruptionBudgetExhausted",
+  ],
+  "admits a control plane, whose change may repair the API, despite a failing uncordon": [
+    [candidate("a", UNCORDON_FAILS), candidate("b", { isControlPlane: true })],
+    { current: HOLDS_A, nowMs: 121_000 },
+    "b",
+  ],
+  "lets a control plane wait for an uncordon that has only just failed": [
+    [candidate("a", UNCORDON_FAILS), candidate("b", { isControlPlane: true })],
+    {},
+    "b:DisruptionBudgetExhausted",
+  ],
+  "lets cordoned machines without slots take turns": [
+    [candidate("a", { cordon: "kept" }), candidate("b", { cordon: "kept" })],
+    {},
+    "a b:WaitingForDisruptionBudget",
+  ],
+  "stops no machine with a slot for a cordoned one that waits for it": [
+    [candidate("a", { step: Step.DRAIN }), candidate("b", { cordon: "kept" })],
+    { current: HOLDS_A },
+    "a b:WaitingForDisruptionBudget",
   ],
   "counts a machine that is down": [
     [candidate("a")],

@@ -90,6 +90,18 @@ Deno.test("an unknown cordon uses the budget until the removal of its machine ta
   match(await fixture.refused("machine uncordon worker-2"), /leaving[^]*--cancel/);
 });
 
+Deno.test("an unknown cordon uses the budget again when the removal of its machine is canceled", async () => {
+  await using fixture = await startFixture({ ...SMALL, workers: 3 });
+  const [{ site }, other] = [fixture, fixture.machine("worker-1")];
+  await removeAfterCordons(fixture, ["worker-2"]);
+  await fixture.ctl("machine wipe worker-2 --cancel");
+  const isCordoned = (): boolean => site.calls.to(other, "cordon").length > 0;
+  await site.keeps("no second node is cordoned", () => !isCordoned(), 3 * MINUTE_MS);
+  match(await fixture.ctl("explain one"), /batuta ctl machine uncordon /);
+  await fixture.ctl("machine uncordon worker-2");
+  await site.until("the other removal goes on", isCordoned, 3 * MINUTE_MS);
+});
+
 Deno.test("a person can lift the unknown cordon of a machine whose removal waits", async () => {
   await using fixture = await startFixture({ ...SMALL, workers: 3 });
   await removeAfterCordons(fixture, ["worker-1", "worker-2"]);
