@@ -47,6 +47,7 @@ import { whyNotStarted } from "../machines/inventory/static_machine.ts";
 import { InfraMachine } from "../../resources/provider/infra_machine.ts";
 import type { Clock } from "../../lib/base/clock.ts";
 import { MachineRestoreCheck } from "../../resources/backup/restore_check.ts";
+import { EARLY_RELEASE_MS, isReleased } from "../../resources/cluster/release.ts";
 
 const INPUTS = {
   cluster: parent(Cluster, LABEL_CLUSTER),
@@ -72,9 +73,6 @@ export type ClusterMachineFacts = FactsOf<typeof INPUTS> & {
 /** The interval at which a waiting machine refreshes its reason, in ms. */
 const REQUEUE_MS = 5_000;
 
-/** `omnictl` creates a NodeForceDestroyRequest right before it deletes the node; it has this long, in ms. */
-const EARLY_RELEASE_MS = 10_000;
-
 /** Creates the controller. The machine is reset before its MachineSetNode can be destroyed. */
 export function clusterMachineController(
   { teardown, clock }: { readonly teardown: TeardownPort; readonly clock: Pick<Clock, "nowMs"> },
@@ -92,6 +90,11 @@ export function clusterMachineController(
     gather: () => Promise.resolve({ nowMs: clock.nowMs() }),
     plan: (node, facts): Plan<typeof ClusterMachine, "discardRelease"> => {
       const { forced, current, nowMs } = facts;
+      const hasExpired = forced?.metadata.phase === "running" && !isReleased(forced, node, current);
+      if (hasExpired && current !== undefined) {
+        const { spec, metadata: { labels, annotations } } = current;
+        return { kind: "write", spec, labels, annotations, action: "discardRelease" };
+      }
       const plan = planClusterMachine(node, facts);
       const isEarly = [forced, node, current].every((each) => each?.metadata.phase === "running");
       if (!isEarly || plan.kind !== "write") return plan;
@@ -112,11 +115,12 @@ export function clusterMachineController(
  * loses no state. If the whole set is being deleted, it is deleted at once.
  */
 function planLeaving(
-  { metadata: { id, annotations } }: Resource<typeof MachineSetNode>,
+  node: Resource<typeof MachineSetNode>,
   { machineSet, current, forced, allocation }: ClusterMachineFacts,
 ): Plan<typeof ClusterMachine> {
+  const { id, annotations } = node.metadata;
   const needsPermission = machineSet?.metadata.phase === "running" &&
-    current?.metadata.phase === "running" && forced === undefined;
+    current?.metadata.phase === "running" && !isReleased(forced, node, current);
   if (!needsPermission || ANNOTATION_MAY_LEAVE in annotations) {
     return { kind: "destroy", reason: "the node is removed" };
   }

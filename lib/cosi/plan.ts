@@ -7,7 +7,7 @@
  */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { CodedError } from "../base/errors.ts";
+import { CodedError, type ErrorCode } from "../base/errors.ts";
 import type { Reason } from "../base/reason.ts";
 import type { Ref, ResourceType } from "./resource.ts";
 
@@ -29,6 +29,8 @@ export interface Wait {
   readonly reason: Reason;
   /** Requeues the item after this many milliseconds, even if no input changes. */
   readonly retryAfterMs?: number;
+  /** Adds the finalizers as a write does, so that a teardown is planned even without an output. */
+  readonly keepsPrimary?: true;
 }
 
 /** The outputs must not exist; the effect is undone. */
@@ -89,6 +91,16 @@ export class TerminalError extends Error {
 export class BlockedError extends CodedError {
   constructor(readonly reason: Reason, options?: ErrorOptions) {
     super("unavailable", reason.message, options);
+  }
+}
+
+/**
+ * A failure that usually ends by itself while the item's inputs keep changing, as in a reboot. These
+ * changes do not cut its backoff short, and the engine adds the advice only once the failure persists.
+ */
+export class TransientError extends CodedError {
+  constructor(code: ErrorCode, message: string, readonly advice: string, options?: ErrorOptions) {
+    super(code, message, options);
   }
 }
 

@@ -75,6 +75,11 @@ export function isUnlisted(
     (LABEL_CONTROL_PLANE_ROLE in member.labels) !== check.isControlPlane;
 }
 
+/** Whether a machine may run in a cluster of this server, whatever the restored state records. */
+export function mayBeMember(check: MachineRestoreCheckSpec | undefined): boolean {
+  return check?.answer === Answer.NONE || check?.answer === Answer.MEMBER;
+}
+
 /** Why a machine that has a check is not installed or given its first configuration. */
 export function installationHoldOf(
   check: MachineRestoreCheckSpec,

@@ -26,6 +26,7 @@ import { ClusterMachineConfigStatus } from "../../resources/config/machine_confi
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { RISK_POLICY_ID, RiskAcknowledgement, RiskPolicy } from "../../resources/risk/risk.ts";
 import { isBrowser } from "../api/browsers.ts";
+import { MachineRestoreCheck, mayBeMember } from "../../resources/backup/restore_check.ts";
 
 /** The stored metadata, if the resource is of this type and is not being deleted. */
 function findRunning(
@@ -40,7 +41,8 @@ function findRunning(
 /** A machine that was never configured has nothing to lose. */
 function isProtectedNode(state: StateView, node: Metadata | undefined): node is Metadata {
   return node !== undefined &&
-    wasConfigured(peekResource(state, ClusterMachineConfigStatus, node.id)) &&
+    (wasConfigured(peekResource(state, ClusterMachineConfigStatus, node.id)) ||
+      mayBeMember(peekResource(state, MachineRestoreCheck, node.id)?.spec)) &&
     protectsMachines(
       peekResource(state, Cluster, node.labels[LABEL_CLUSTER] ?? "")?.metadata,
       peekResource(state, RiskPolicy, RISK_POLICY_ID),

@@ -40,6 +40,7 @@ import { MachineStatus } from "../../resources/machine/machine.ts";
 import { differences } from "../../talos/config/adoption/compare.ts";
 import { loadConfig } from "../../talos/config/config_load.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 
 /** The differences of one machine, in the order in which they must be recorded. */
 export function findDifferences(state: StateCore, cluster: string, read: ReadBack): Difference[] {
@@ -107,6 +108,8 @@ function describeOtherConfig(machine: string): string {
 function compareNewMember(state: StateCore, cluster: string, read: ReadBack): Difference[] {
   const { machine, config = "" } = read;
   if (isImporting(peekResource(state, Cluster, cluster)?.metadata)) return [];
+  // No configuration is generated for it any more, and its wipe waits for this check.
+  if (peekResource(state, ClusterMachine, machine)?.metadata.phase === "tearingDown") return [];
   const generated = peekResource(state, ClusterMachineConfig, machine)?.spec;
   // Until then, the configuration is generated from the inventory in the backup.
   const hasReported = peekResource(state, TalosSessionStatus, machine)?.spec.connected === true &&

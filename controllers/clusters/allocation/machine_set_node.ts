@@ -78,6 +78,7 @@ import { OperationReason } from "../../../resources/reasons/operation.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { HOLDS } from "../../shared/holds.ts";
 import { createStabilityCheck } from "../../rollout/gate/preflight.ts";
+import { isReleased } from "../../../resources/cluster/release.ts";
 
 const INPUTS = {
   classes: unread(every(MachineClass)),
@@ -241,8 +242,8 @@ async function readRemovals(
     const status = await reader.find(ClusterMachineConfigStatus, id);
     const { isCleared = false, step = RemovalStep.NONE } = status?.spec.removal ?? {};
     // A release that outlived its removal would skip the guards of the next one.
-    const isReleased = await reader.find(NodeForceDestroyRequest, id) !== undefined;
-    const isPast = isCleared || isReleased || machine.metadata.phase !== "running" ||
+    const isForced = isReleased(await reader.find(NodeForceDestroyRequest, id), node, machine);
+    const isPast = isCleared || isForced || machine.metadata.phase !== "running" ||
       !wasConfigured(status);
     stages.set(id, isPast ? "cleared" : step > RemovalStep.DRAIN ? "drained" : "draining");
   }

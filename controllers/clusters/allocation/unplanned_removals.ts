@@ -35,6 +35,8 @@ import { RISK_POLICY_ID, RiskAcknowledgement, RiskPolicy } from "../../../resour
 import { findHeldRemovals } from "../../safety/risk/unplanned_removals.ts";
 import { riskIdOf } from "../../safety/risk_decision.ts";
 import type { NodePort } from "./node_port.ts";
+import { isReleased } from "../../../resources/cluster/release.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 
 /** In a protected cluster, a removal without a plan waits this long for further ones. @limit Rollouts */
 const FURTHER_DELETIONS_MS = 30_000;
@@ -121,7 +123,13 @@ function readFacts(state: StateView, cluster: string, clock: Clock): RemovalFact
     sets: listResources(state, MachineSet, labels).map(({ metadata }) => metadata),
     nodes,
     released: new Set(
-      nodes.map(({ id }) => id).filter((id) => peekResource(state, NodeForceDestroyRequest, id)),
+      nodes.filter((metadata) =>
+        isReleased(
+          peekResource(state, NodeForceDestroyRequest, metadata.id),
+          { metadata },
+          peekResource(state, ClusterMachine, metadata.id),
+        )
+      ).map(({ id }) => id),
     ),
     approved: listResources(state, RiskAcknowledgement, labels)
       .flatMap(({ metadata: { id, phase } }) => phase === "running" ? id : []),

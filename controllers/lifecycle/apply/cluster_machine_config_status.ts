@@ -113,7 +113,7 @@ import {
 } from "./address_update.ts";
 import { withRestoreWait } from "./restore_wait.ts";
 import { CONTROL_PLANE_ADDRESSES } from "../../config/generate/worker_route.ts";
-import { wasInstalled } from "../../config/install/installation_plan.ts";
+import { wasConfigured, wasInstalled } from "../../config/install/installation_plan.ts";
 import { isStillUnchanged, withDeferral } from "./deferral.ts";
 import { LAST_CALL, OBSERVATION, verdictOf, VERDICTS } from "../../rollout/observer/verdict.ts";
 import { UPGRADE_STATE } from "../../shared/rollout_inputs.ts";
@@ -284,10 +284,14 @@ export function planClusterMachineConfigStatus(
     return planRunningConfig(machine, facts) ?? planRemoval(machine, facts, facts.removal);
   }
   if (facts.current?.spec.removal !== undefined) {
+    if (!wasConfigured(facts.current)) {
+      return { kind: "destroy", reason: "the removal is canceled" };
+    }
     return { ...kept(machine, facts.current, { removal: undefined }), retryAfterMs: 0 };
   }
   if (facts.restoredInstallHold && !wasInstalled(facts.current, facts.installation)) {
-    return wait(facts.restoredInstallHold);
+    // The machine may have been configured since the backup, and then needs its reset.
+    return { ...wait(facts.restoredInstallHold), keepsPrimary: true };
   }
   if (facts.installPause && !wasInstalled(facts.current, facts.installation)) {
     return { ...wait(facts.installPause), retryAfterMs: INSTALL_PAUSE_POLL_MS };

@@ -2,7 +2,7 @@
 
 /** Makes the Talos and Kubernetes calls of a machine removal. @module */
 
-import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import type { TalosApi } from "../../../talos/api.ts";
@@ -13,7 +13,7 @@ import { setCordoned } from "../../rollout/disruption/drain.ts";
 import { locateDataDisks } from "./data_disks.ts";
 import { leaveEtcd } from "./leave_etcd.ts";
 import type { RemovalAction } from "./removal_facts.ts";
-import { BlockedError } from "../../../lib/cosi/plan.ts";
+import { BlockedError, TransientError } from "../../../lib/cosi/plan.ts";
 import type { FinalCheck } from "../../rollout/disruption/final_check.ts";
 
 /** The Talos and Kubernetes calls that a removal needs. */
@@ -71,14 +71,14 @@ async function resetMachine(
   } catch (cause) {
     const code = codeOf(cause);
     if (code === undefined || signal.aborted || cause instanceof BlockedError) throw cause;
-    throw new CodedError(code, `Cannot reset the machine (${forceRemoveAdvice(target)})`, {
+    throw new TransientError(code, "Cannot reset the machine", forceRemoveAdvice(target), {
       cause,
     });
   }
 }
 
 function forceRemoveAdvice({ machineId }: TalosTarget): string {
-  return `if this persists, restart the machine, or force-remove it with "${sh`batuta ctl machine release ${machineId}`}"`;
+  return `restart the machine, or force-remove it with "${sh`batuta ctl machine release ${machineId}`}"`;
 }
 
 /** Throws if the machine has a complete configuration and will soon leave maintenance mode. */
@@ -89,10 +89,9 @@ async function requireUnconfigured(
 ): Promise<void> {
   const documents = documentsOf(await talos.readConfiguration(target, { signal }) ?? "");
   if (documents !== undefined && documents.every(({ kind }) => kind !== MAIN_KIND)) return;
-  throw new CodedError(
+  throw new TransientError(
     "unavailable",
-    `Cannot remove the machine yet: it has just received its configuration; ${
-      forceRemoveAdvice(target)
-    }`,
+    "Cannot remove the machine yet: it has just received its configuration",
+    forceRemoveAdvice(target),
   );
 }

@@ -50,9 +50,12 @@ Deno.test("leaveCluster() distinguishes an unconfigured machine from a just conf
 
 Deno.test("leaveCluster() advises a force-remove in each step without a timeout", async () => {
   const { ports } = createPorts("version: v1alpha1\nmachine: {type: worker}\n");
-  for (const kind of ["leaveEtcd", "reset", "check"] as const) {
-    const action = { kind, target: TARGET, check: fakeFinalCheck(), etcd: ETCD };
-    await rejects(leaveCluster(ports, action, signal), /batuta ctl machine release/, kind);
+  const action = { target: TARGET, check: fakeFinalCheck() };
+  const leave = { ...action, kind: "leaveEtcd", etcd: ETCD } as const;
+  await rejects(leaveCluster(ports, leave, signal), /batuta ctl machine release/);
+  for (const kind of ["reset", "check"] as const) {
+    const expected = { message: /^(?!.*release)/, advice: /batuta ctl machine release m/ };
+    await rejects(leaveCluster(ports, { ...action, kind }, signal), expected, kind);
   }
 });
 
@@ -76,7 +79,7 @@ Deno.test("leaveCluster() removes a member that has joined etcd late before it r
 Deno.test("leaveCluster() advises no force-remove after a refusal, an abort or a bug", async () => {
   const { ports } = createPorts();
   const reset = { kind: "reset", target: TARGET, check: fakeFinalCheck() } as const;
-  await rejects(leaveCluster(ports, reset, signal), /machine release/);
+  await rejects(leaveCluster(ports, reset, signal), { advice: /machine release/ });
   await rejects(leaveCluster(ports, reset, AbortSignal.abort()), /Nobody asks/);
   const check = fakeFinalCheck(RolloutReason.ClusterLocked());
   await rejects(leaveCluster(ports, { ...reset, check }, signal), BlockedError);

@@ -73,8 +73,10 @@ import { findWorkersBehind, WORKER_SOURCES, type WorkersBehind } from "./workers
 import {
   isUnlisted,
   MachineRestoreCheck,
+  mayBeMember,
   RestoreCheck,
 } from "../../../resources/backup/restore_check.ts";
+import { isReleased } from "../../../resources/cluster/release.ts";
 
 /** Inputs that are read only for machines that are being removed. */
 export const REMOVAL_INPUTS = {
@@ -107,6 +109,8 @@ export interface RemovalFacts extends Moment {
   readonly isForced: boolean;
   /** The machine must not be touched: its cluster leaves this server, or it runs in another role. */
   readonly isDetached?: boolean;
+  /** It may run the cluster's configuration without a record of that, as after a server restore. */
+  readonly mayBeConfigured?: boolean;
   /** The whole cluster or control plane is being deleted, so no drain or etcd removal is needed. */
   readonly isClusterLeaving: boolean;
   /**
@@ -192,6 +196,8 @@ export async function gatherRemovalFacts(
       machine,
       reader,
     );
+  const setNode = forced && await reader.find(MachineSetNode, machine.metadata.id);
+  const isForced = isReleased(forced, setNode, machine);
   const isClusterLeaving = cluster?.metadata.phase === "tearingDown" ||
     LABEL_CONTROL_PLANE_ROLE in labels && set?.metadata.phase === "tearingDown";
   const step = current?.spec.removal?.step ?? RemovalStep.NONE;
@@ -205,7 +211,7 @@ export async function gatherRemovalFacts(
     : NO_ETCD;
   const intent = nextIntent(current?.spec.removal, {
     // Without its Machine, nothing can drain or wipe it.
-    isForced: forced !== undefined || target === undefined,
+    isForced: isForced || target === undefined,
     isClusterLeaving,
     node,
     ...membership,
@@ -226,8 +232,11 @@ export async function gatherRemovalFacts(
         : undefined,
     ...momentOf(ports.clock),
     isObserved,
-    isForced: forced !== undefined,
+    isForced,
     isDetached: isClusterDetached || isUnlisted(restoreCheck?.spec, machine.metadata),
+    mayBeConfigured: cluster !== undefined && current?.spec.importCheck === undefined &&
+      (current?.spec.removal !== undefined || mayBeMember(restoreCheck?.spec) ||
+        restoreCheck === undefined && identity !== undefined),
     isClusterLeaving,
     isAuthenticated: session?.spec.connected === true && LABEL_CLUSTER in session.metadata.labels &&
       session.spec.boot === boot,

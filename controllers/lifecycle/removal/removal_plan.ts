@@ -44,6 +44,7 @@ import { FINAL_CHECK_POLL_MS } from "../../rollout/disruption/final_check.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { findWorkerWait } from "./workers_behind.ts";
 import { disconnectedMessage, forceRemoveAdvice } from "./removal_messages.ts";
+import { wasConfigured } from "../../config/install/installation_plan.ts";
 
 /** The result of a step. */
 type Outcome =
@@ -104,11 +105,16 @@ export function planRemoval(
 ): Plan<typeof ClusterMachineConfigStatus, RemovalAction> {
   const { current } = facts;
   if (removal.isDetached) return { kind: "destroy", reason: "the machine keeps running" };
-  if (
-    current === undefined ||
-    !(current.spec.clusterMachineConfigSha256 || current.spec.applyingSha256)
-  ) {
+  if (!wasConfigured(current) && !removal.mayBeConfigured) {
     return { kind: "destroy", reason: "the machine was never configured" };
+  }
+  if (current === undefined) {
+    return {
+      kind: "write",
+      spec: { removal: {} },
+      labels: machine.metadata.labels,
+      retryAfterMs: 0,
+    };
   }
   const progress = current.spec.removal ?? create(MachineRemovalSchema);
   const keep = kept(machine, current);

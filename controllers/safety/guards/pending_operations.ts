@@ -39,6 +39,7 @@ import {
 import { AWAY_MS, WIPE_REQUEST_MS } from "../timers.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 import { UPGRADE_STATE } from "../../shared/rollout_inputs.ts";
+import { isReleased } from "../../../resources/cluster/release.ts";
 
 /** The inputs from which the operations follow. */
 export const OPERATION_INPUTS = {
@@ -74,7 +75,7 @@ type Member = Resource<typeof ClusterMachine>;
 /** The pending operations of a machine. The first one decides how its drain ends. */
 export function listPendingOperations(machine: Member, facts: OperationFacts): PendingOperation[] {
   if (facts.cluster?.metadata.phase !== "running") return [];
-  if (isBeingRemoved(machine.metadata, facts.setNode?.metadata)) return ofRemoval(facts);
+  if (isBeingRemoved(machine.metadata, facts.setNode?.metadata)) return ofRemoval(machine, facts);
   const changes = [facts.config, facts.taints].flatMap((each) => each?.spec.disruptionTicket || [])
     .filter((operationId) => !isInPlaceChange(operationId));
   const request = findRequest(machine, facts)?.spec;
@@ -109,11 +110,13 @@ export function findNeededDrain(
 }
 
 function ofRemoval(
-  { config, current, forced, isConnected, nowMs }: OperationFacts,
+  machine: Member,
+  { config, current, forced, setNode, isConnected, nowMs }: OperationFacts,
 ): PendingOperation[] {
   const { step = RemovalStep.NONE, resetAt } = config?.spec.removal ?? {};
   const isResetting = resetAt !== undefined && nowMs - instantMs(resetAt) < AWAY_MS;
-  const isSent = resetAt !== undefined || step > RemovalStep.RESET || forced !== undefined;
+  const isSent = resetAt !== undefined || step > RemovalStep.RESET ||
+    isReleased(forced, setNode, machine);
   // A drained node stays down while its machine is disconnected.
   const isKept = isSent ? isResetting : current?.spec.cordoned;
   if (step < RemovalStep.DRAIN || !isConnected && !isKept) return [];

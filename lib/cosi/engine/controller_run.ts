@@ -10,6 +10,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import { backoffMs } from "../../base/retry.ts";
 import type { Controller } from "../controller.ts";
+import { TransientError } from "../plan.ts";
 import { EngineReason } from "../reasons.ts";
 import type { State } from "../state/state.ts";
 import { refOf } from "../resource.ts";
@@ -60,6 +61,8 @@ export interface BackoffBounds {
 const STALE_BACKOFF: BackoffBounds = { initialMs: 4, maximumMs: 1_000 };
 /** The number of write conflicts in a row after which they are logged. */
 const STALE_ATTEMPTS_LOGGED = 10;
+/** After a TransientError, a changed input waits for the backoff at most this long, in ms. */
+const MAX_HELD_MS = 5_000;
 /** The number of concurrent lookups in the label index. */
 const MAPPINGS_AT_ONCE = 2;
 const EVERYTHING = "";
@@ -322,7 +325,9 @@ export class ControllerRun {
       sinceMs: clock.nowMs(),
     });
     if (stops) return undefined;
-    return this.#backoffMs(attempt, failureClass === "stale" ? STALE_BACKOFF : backoff);
+    const delayMs = this.#backoffMs(attempt, failureClass === "stale" ? STALE_BACKOFF : backoff);
+    if (error instanceof TransientError) this.#queue.throttle(id, Math.min(delayMs, MAX_HELD_MS));
+    return delayMs;
   }
 
   #countAttempt(key: string): number {

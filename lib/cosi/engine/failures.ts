@@ -9,7 +9,7 @@
 import { AssertionError } from "node:assert";
 import { codeOf, type ErrorCode, formatError } from "../../base/errors.ts";
 import type { Reason } from "../../base/reason.ts";
-import { BlockedError, TerminalError } from "../plan.ts";
+import { BlockedError, TerminalError, TransientError } from "../plan.ts";
 import { EngineReason } from "../reasons.ts";
 
 /** A write conflict: the resource changed after it was read, so a retry is enough. */
@@ -50,14 +50,15 @@ export function failureReason(error: unknown, attempt: number): Reason {
     return EngineReason.ReconcileStopped(text);
   }
   const code = firstCodeOf(error);
-  if (REJECTED.includes(code)) return EngineReason.RequestRejected(text);
+  const advised = error instanceof TransientError ? `${text}; ${error.advice}` : text;
+  if (REJECTED.includes(code)) return EngineReason.RequestRejected(advised);
   const isRepeated = attempt >= TOLERATED_ATTEMPTS;
   if (UNREACHABLE.includes(code)) {
     return isRepeated
-      ? EngineReason.TargetStillUnreachable(text)
+      ? EngineReason.TargetStillUnreachable(advised)
       : EngineReason.TargetUnreachable(text);
   }
-  return isRepeated ? EngineReason.RepeatedFailure(text) : EngineReason.RetryingAfterError(text);
+  return isRepeated ? EngineReason.RepeatedFailure(advised) : EngineReason.RetryingAfterError(text);
 }
 
 function firstCodeOf(error: unknown): ErrorCode {

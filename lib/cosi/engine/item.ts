@@ -122,6 +122,7 @@ class Run {
     const plan = this.#plan(primary, facts);
     switch (plan.kind) {
       case "wait":
+        if (plan.keepsPrimary) await this.#hold([...inputs, raw]);
         return waitingFor(plan);
       case "destroy": {
         const result = await this.#release(raw, primary);

@@ -4,12 +4,14 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { commitOf } from "../../../adapters/git/testing_checkout.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { MachineSetNode, NodeForceDestroyRequest } from "../../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import type { Machine } from "../world/machine.ts";
 import { MINUTE_MS } from "../world/site.ts";
@@ -80,6 +82,35 @@ Deno.test("a dead control plane leaves etcd at once, and Kubernetes when it is r
     "cp-3",
   ]);
   await untilInService(fixture);
+});
+
+Deno.test("a failed reset backs off while inputs change, and advises a release only later", async () => {
+  await using fixture = await startFixture(SMALL);
+  const [{ site }, worker] = [fixture, fixture.machine("worker-1")];
+  let [calls, isRefused] = [0, true];
+  const refuse = () => Promise.reject(new CodedError("unavailable", `Refused call ${++calls}`));
+  site.wrapPorts = (ports) => ({
+    ...ports,
+    talos: {
+      ...ports.talos,
+      reset: (...args) => isRefused ? refuse() : ports.talos.reset(...args),
+    },
+  });
+  await fixture.restartServer();
+  await removeNode(fixture, worker);
+  for (let step = 0; calls === 0 && step < 1_000; step++) await site.step(100);
+  for (let change = 0; change < 20; change++) {
+    await site.user.put(ClusterMaintenance, CLUSTER, {
+      spec: {},
+      annotations: { change: `${change}` },
+    });
+    await site.step(10);
+  }
+  ok(calls >= 1 && calls <= 4, `${calls} calls`);
+  ok(!site.server?.waits.some(({ reason }) => reason.includes("machine release")));
+  await untilItWaits(fixture, worker, /Refused call.*machine release/);
+  isRefused = false;
+  await untilGone(fixture, worker);
 });
 
 Deno.test("a machine leaves though it ignores a reset and keeps its key", async () => {

@@ -318,10 +318,6 @@ export class Membership {
     if (outcome !== "done" && !isStored) user.released.delete(machine);
     const expiredMs = world.nowMs + EARLY_RELEASE_MS;
     while (isStored && user.isStaying(machine) && world.nowMs <= expiredMs) await this.#site.step();
-    if (!user.isStaying(machine) || world.state.peek(draft.metadata) === undefined) return;
-    // Only a running server discards the request. Until then, the plan of a removal names it.
-    await client.connect();
-    await this.#site.step();
   }
 
   /** Deletes a MachineSetNode without a plan. */
