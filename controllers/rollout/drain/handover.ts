@@ -20,17 +20,23 @@ export function overlapSinceMsOf(pods: readonly Replica[], nowMs: number): numbe
   return nowMs - sinceMs <= STALE_READY_MS ? sinceMs : 0;
 }
 
-/** Whether a replica stopped being ready just after the second one began to, without a change or a crash. */
+/**
+ * Whether the second replica has taken the place of exactly one other, which stopped being ready just
+ * afterwards, without a change or a crash. A replica that was ready only for a moment is no successor.
+ */
 export function hasHandedOver(
   { record: { overlapSinceMs }, pods }: Workload,
   { changed, cluster }: RolloutContext,
 ): boolean {
-  if (overlapSinceMs === 0 || pods.filter(({ isReady }) => isReady).length !== 1) return false;
-  return pods.some(({ isReady, node, reason, hasRestarted, createdMs, readyChangedMs }) => {
-    const afterMs = readyChangedMs - overlapSinceMs;
-    const hasStopped = !isReady && createdMs < overlapSinceMs && afterMs >= 0 &&
-      afterMs <= STALE_READY_MS;
-    const isNodeDown = cluster.nodes.some((each) => each.name === node && !each.isReady);
-    return hasStopped && !changed.has(node) && (isNodeDown || reason === "" && !hasRestarted);
-  });
+  if (overlapSinceMs === 0) return false;
+  const [successor, twin] = pods.filter(({ isReady }) => isReady);
+  const [former, another] = pods.filter(({ isReady, createdMs, readyChangedMs }) =>
+    !isReady && createdMs < overlapSinceMs && readyChangedMs >= overlapSinceMs
+  );
+  if (!successor || !former || twin || another) return false;
+  const { node, reason, hasRestarted, readyChangedMs } = former;
+  const follows = successor.readyChangedMs >= overlapSinceMs &&
+    readyChangedMs - overlapSinceMs <= STALE_READY_MS;
+  const isNodeDown = cluster.nodes.some((each) => each.name === node && !each.isReady);
+  return follows && !changed.has(node) && (isNodeDown || reason === "" && !hasRestarted);
 }
