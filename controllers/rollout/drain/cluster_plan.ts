@@ -216,7 +216,11 @@ function decideNodes(pass: Pass, cluster: ClusterPods, facts: DrainFacts): void 
       .map(({ record, pods }) => ({
         record,
         // A pod that an earlier node is about to lose keeps no workload available.
-        pods: pods.map((pod) => pass.evictions.has(pod) ? { ...pod, isReady: false } : pod),
+        pods: pods.map((pod) =>
+          pod.isReady && pass.evictions.has(pod)
+            ? { ...pod, isReady: false, isDueForEviction: true }
+            : pod
+        ),
       })).toArray().sort((left, right) => byNeedForRoom(left.pods, right.pods));
     const plan = planNode(workloads, context);
     entry.drain = withRevocation(entry.drain, plan.drain, facts.nowMs);

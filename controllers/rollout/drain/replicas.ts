@@ -21,7 +21,10 @@ import type { KubernetesPod, Tree } from "../../../adapters/kubernetes/objects.t
 import { codeOf } from "../../../lib/base/errors.ts";
 
 /** A pod that runs until it is deleted, and that its controller then replaces. */
-export type Replica = ListedPod;
+export type Replica = ListedPod & {
+  /** It is ready, but an earlier drain is about to evict it, so `isReady` is false. */
+  readonly isDueForEviction?: boolean;
+};
 
 /** What the controller of a workload asks for. */
 type Desired = Readonly<Record<"replicas" | "minReadyMs", number>>;

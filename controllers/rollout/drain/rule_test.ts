@@ -206,6 +206,24 @@ Deno.test("two nodes that have one replica each do not go at once", async () => 
   }
 });
 
+Deno.test("a node that waits behind a blocked drain calls no ready pod unready", async () => {
+  const rollout = start("removal", "abcd", web("bc", { minAvailable: 2 }));
+  rollout.queue.pop();
+  rollout.parallelism = 2;
+  await rollout.run(6);
+  strictEqual(
+    rollout.status?.drains.find(({ machine }) => machine === "c")?.reason,
+    "waiting for replicas: pod shop/web-0 of Deployment shop/web is due for eviction from node b, which goes first",
+  );
+});
+
+Deno.test("a replica on a node that is down is not blamed on its readiness probe", async () => {
+  const rollout = start("reboot", "ab", web("ab"));
+  Object.assign(rollout.cluster.nodes[1] ?? {}, { isDown: true });
+  await rollout.run(0.5);
+  match(rollout.status?.drains[0]?.reason ?? "", /not ready on node b \(the node is not ready\)/);
+});
+
 Deno.test("two removals do not evict both replicas at once", async () => {
   const app = web("bc");
   const rollout = start("removal", "abcd", app);

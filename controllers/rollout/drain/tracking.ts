@@ -85,9 +85,10 @@ export function countReady(pods: readonly Replica[], context: RolloutContext): n
   return pods.filter((pod) => pod.isReady && !isCrashLooping(pod, context)).length;
 }
 
-/** The newest replica that does not work. */
+/** The newest replica that does not work, or else one that is due for eviction. */
 export function findAwaitedPod({ pods }: Workload, context: RolloutContext): Replica | undefined {
   return pods.filter((pod) => !works(pod, context)).sort((left, right) =>
+    Number(left.isDueForEviction ?? false) - Number(right.isDueForEviction ?? false) ||
     right.createdMs - left.createdMs
   )[0];
 }
@@ -148,10 +149,16 @@ export function describeAwaited(workload: Workload, context: RolloutContext): st
   }
   const subject = `pod ${pod.namespace}/${pod.name} of ${name}`;
   if (pod.node === "") return `${subject} is Pending (${pod.error || "it has no node"})`;
+  if (pod.isDueForEviction) {
+    return `${subject} is due for eviction from node ${pod.node}, which goes first`;
+  }
   if (pod.isReady && !pod.hasRestarted) {
     return `${subject} has not been ready for its minReadySeconds`;
   }
-  const error = pod.error ||
+  const isNodeDown = context.cluster.nodes.some(({ name, isReady }) =>
+    name === pod.node && !isReady
+  );
+  const error = isNodeDown ? "the node is not ready" : pod.error ||
     (pod.hasRestarted ? "it has restarted" : "its readiness probe has not passed");
   const node = context.changed.has(pod.node) ? `the changed node ${pod.node}` : `node ${pod.node}`;
   return `${subject} is not ready on ${node} (${error})`;
