@@ -103,8 +103,8 @@ export function isStillDesired(rollback: ConfigRollbackSpec, desired: Patches): 
 }
 
 /**
- * Whether a rollback goes on after an edit that is no undo. A late one does: its machine was down when
- * it got its slot, so the health gate could not tell whether the edited patch still breaks it.
+ * Whether a rollback goes on after a retry, or an edit that is no undo. A late one does: its machine
+ * was down when it got its slot, so the health gate could not tell whether the patch still breaks it.
  */
 export function outlastsEdit(rollback: ConfigRollbackSpec, desired: Patches): boolean {
   const differing = new Set(changedPatches(rollback.restored, toPatchSet(desired)));

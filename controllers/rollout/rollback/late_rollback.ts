@@ -14,11 +14,7 @@ import {
   type HealthGateFailureSpec,
   LateFailure_Verdict as Verdict,
 } from "../../../proto/gen/batuta/incident_pb.ts";
-import {
-  type AppliedPatches,
-  changedPatches,
-  toPatchSet,
-} from "../../../resources/config/config_rollback.ts";
+import type { AppliedPatches } from "../../../resources/config/config_rollback.ts";
 import type {
   ClusterMachineConfigPatch,
   ClusterMachineConfigStatus,
@@ -62,7 +58,7 @@ export interface FailedChange extends PatchChange {
   readonly failure: HealthGateFailureSpec;
 }
 
-/** The change of a machine that the watch blames, unless a user has edited its patches since. */
+/** The change of a machine that the watch blames. A user may have edited its patches since. */
 export function findLateFailure(id: string, facts: LateFacts): FailedChange | undefined {
   const { watch, applied, desired, status, maintenance } = facts;
   const late = watch?.spec.failures.find(({ machine, verdict }) =>
@@ -73,10 +69,6 @@ export function findLateFailure(id: string, facts: LateFacts): FailedChange | un
   const change = lastPatchChange(applied?.spec);
   if (!change || applied?.spec.configSha256 !== configSha256) return undefined;
   if (!sharesVersion(versionsOfChange(change), late.changes)) return undefined;
-  const edited = changedPatches(change.after, toPatchSet(desired));
-  if (changedPatches(change.before, change.after).some((patch) => edited.includes(patch))) {
-    return undefined;
-  }
   return { ...change, failure: { ...late.failure, configSha256, since: lastChange?.time } };
 }
 

@@ -75,8 +75,11 @@ export function planRollback(machine: Machine, facts: RollbackFacts): Plan<typeo
   const { id } = machine.metadata;
   const attempt = facts.maintenance?.spec.patchAttempt ?? 0;
   const stored = listRollbacks(facts.current?.spec).filter(({ restored }) => restored);
-  const lasting = stored.filter((each) => !hasEnded(each, facts))
-    .map((each): ConfigRollbackSpec => ({ ...each, attempt, isSuperseded: isEdited(each, facts) }));
+  const lasting = stored.filter((each) => !hasEnded(each, facts)).map((each): ConfigRollbackSpec =>
+    isSuperseded(each, facts)
+      ? { ...each, isSuperseded: true }
+      : { ...each, attempt, isSuperseded: false }
+  );
   const earlier = lasting.map(toEarlierRollback);
   const last = lasting.at(-1);
   const keep = () => last && follow(machine, { ...last, earlier: earlier.slice(0, -1) }, facts);
@@ -93,15 +96,16 @@ export function planRollback(machine: Machine, facts: RollbackFacts): Plan<typeo
   const change = pinsAllPatches(last) ? undefined : findFailedChange(id, facts);
   // The failure of an upgrade or a rotation does not displace the report of a rollback.
   const isReported = change && (!last || changedPatches(change.before, change.after).length > 0);
-  if (isReported && !isEditedSince(change, facts)) {
-    return planNewRollback(machine, change, earlier, facts);
-  }
-  return keep() ?? { kind: "destroy", reason: "no patch has failed on the machine" };
+  const next = isReported ? planNewRollback(machine, change, earlier, facts) : undefined;
+  return next ?? keep() ?? { kind: "destroy", reason: "no patch has failed on the machine" };
 }
 
 function hasEnded(rollback: ConfigRollbackSpec, facts: RollbackFacts): boolean {
-  return isEdited(rollback, facts) && !finishesFirst(rollback, facts) ||
-    isRetried(rollback, facts.maintenance?.spec);
+  return isSuperseded(rollback, facts) && !finishesFirst(rollback, facts);
+}
+
+function isSuperseded(rollback: ConfigRollbackSpec, facts: RollbackFacts): boolean {
+  return isEdited(rollback, facts) || isRetried(rollback, facts.maintenance?.spec);
 }
 
 function isEdited(
@@ -111,7 +115,7 @@ function isEdited(
   return written !== undefined && !isStillDesired(rollback, written);
 }
 
-/** The edit may be the fix, so it does not wait for a rollback that is held, is refused or has failed. */
+/** An edit or a retry may be the fix, so it does not wait for a rollback that is held, is refused or has failed. */
 function finishesFirst(rollback: ConfigRollbackSpec, facts: RollbackFacts): boolean {
   const { desired, written = desired, status, config, failure, isHeld } = facts;
   if (!written || !status || !config || isHeld || !outlastsEdit(rollback, written)) return false;
@@ -121,18 +125,13 @@ function finishesFirst(rollback: ConfigRollbackSpec, facts: RollbackFacts): bool
   return !hasFailed && !isRefused(status, config) && config.spec.generationError === "";
 }
 
-/** A hold can keep a patch desired that a user has undone. Its rollback would end at once. */
-function isEditedSince({ before, after }: Change, { written }: RollbackFacts): boolean {
-  const rollback = create(ConfigRollback.schema, { restored: before, failed: after });
-  return before !== undefined && written !== undefined && !isStillDesired(rollback, written);
-}
-
+/** Absent if an edit of the failed patches goes first. */
 function planNewRollback(
   machine: Machine,
   change: Change,
   earlier: CompleteRollback[],
   facts: RollbackFacts,
-): Write<typeof ConfigRollback> {
+): Write<typeof ConfigRollback> | undefined {
   const { labels } = machine.metadata;
   const { patchAttempt: attempt = 0, networkTrial = "" } = facts.maintenance?.spec ?? {};
   const { failure, before, after: failed, isLate } = change;
@@ -152,7 +151,14 @@ function planNewRollback(
     earlier,
     admitsOtherChanges: true,
   });
-  if (skipReason === "") return follow(machine, { ...spec, restored: before }, facts);
+  const rollback = { ...spec, restored: before };
+  if (isEdited(rollback, facts)) {
+    // A rollback that the machine has refused must not begin again, or the edit would never apply.
+    const goesFirst = skipReason === "" && finishesFirst(rollback, facts) &&
+      facts.status?.spec.lastConfigError === "";
+    return goesFirst ? follow(machine, { ...rollback, isSuperseded: true }, facts) : undefined;
+  }
+  if (skipReason === "") return follow(machine, rollback, facts);
   if (!isLate) {
     return { kind: "write", labels, spec: { skipReason, earlier }, retryAfterMs: UNDO_POLL_MS };
   }

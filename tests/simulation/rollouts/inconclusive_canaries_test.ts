@@ -19,22 +19,28 @@ function hasPatch({ config }: Machine): boolean {
   return config?.text.includes(MARK) === true;
 }
 
-Deno.test("an edit that repairs nothing does not leave the machines of a late failure broken", async () => {
-  await using fixture = await startFixture(SMALL);
-  const { site, world } = fixture;
-  await site.user.patch("tuning", SYSCTL);
-  await site.until("all get the patch", () => world.machines.every(hasPatch), 10 * MINUTE_MS);
-  await fixture.wait(1.5);
-  site.isUnhealthy = (machine) => hasPatch(machine) && !machine.isControlPlane;
-  await site.until("the first rollback", () => !site.workers.every(hasPatch));
-  await site.user.patch("tuning", EDITED);
-  await site.until(
-    "a worker gets the edit",
-    () => site.workers.some(({ config }) => config?.text.includes("vm.swappiness")),
-  );
-  await site.until("all workers lose the patch", () => !site.workers.some(hasPatch), 5 * MINUTE_MS);
-  await site.keeps("they stay without it", () => !site.workers.some(hasPatch), 2 * MINUTE_MS);
-});
+for (const step of ["an early edit", "an edit", "a retry"] as const) {
+  Deno.test(`${step} that repairs nothing does not leave the machines of a late failure broken`, async () => {
+    await using fixture = await startFixture(SMALL);
+    const { site, world } = fixture;
+    await site.user.patch("tuning", SYSCTL);
+    await site.until("all get the patch", () => world.machines.every(hasPatch), 10 * MINUTE_MS);
+    await fixture.wait(1.5);
+    site.isUnhealthy = (machine) => hasPatch(machine) && !machine.isControlPlane;
+    if (step === "an early edit") await fixture.wait(0.5);
+    else await site.until("the first rollback", () => !site.workers.every(hasPatch));
+    const configs = site.workers.map(({ config }) => config?.text);
+    if (step === "a retry") await fixture.ctl("rollout resume one/config --no-wait");
+    else await site.user.patch("tuning", EDITED);
+    await site.until(
+      "a worker tries the patch again",
+      () => site.workers.some((each, at) => hasPatch(each) && each.config?.text !== configs[at]),
+      5 * MINUTE_MS,
+    );
+    await site.until("all workers lose it", () => !site.workers.some(hasPatch), 5 * MINUTE_MS);
+    await site.keeps("they stay without it", () => !site.workers.some(hasPatch), 2 * MINUTE_MS);
+  });
+}
 
 Deno.test("without the Kubernetes API, a patch waits after its first worker", async () => {
   await using fixture = await startFixture(SMALL);
