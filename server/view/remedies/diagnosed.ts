@@ -11,6 +11,7 @@ import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { ANNOTATION_WAS_READY, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineDiagnosis } from "../../../resources/machine/machine_diagnosis.ts";
+import { MachineReason } from "../../../resources/reasons/machine.ts";
 import {
   manualRemedy,
   type ManualStep,
@@ -52,9 +53,12 @@ export function adviseDiagnosed(situation: Situation): Diagnosed {
   const withoutEtcd = failures.filter(({ component }) => component === "etcd")
     .flatMap(({ machines }) => machines).filter((machine) => isStuckInBoot(situation, machine));
   return {
-    remedies: failures.flatMap((failure) =>
-      failure.component === "etcd" || !isSuspected ? fixFailure(situation, failure) : []
-    ),
+    remedies: [
+      ...failures.flatMap((failure) =>
+        failure.component === "etcd" || !isSuspected ? fixFailure(situation, failure) : []
+      ),
+      ...readBootLog(situation, failures),
+    ],
     notRebooted: withoutEtcd.filter((machine) => hasQuorumWithout(reader, machine)),
     notReplaced: failures.filter(({ machines }) => machines.length > 1)
       .flatMap(({ component, machines }) => component === "etcd" ? [] : machines),
@@ -79,6 +83,22 @@ function listFailures({ reader, cluster, machines }: Situation): Failure[] {
 function isStuckInBoot({ reader }: Situation, { id, cause }: Row): boolean {
   return cause?.severity === "actionRequired" &&
     peekResource(reader, ClusterMachineStatus, id)?.spec.stage === Stage.BOOTING;
+}
+
+/** For a boot that waits for a service that the health checks do not cover. */
+function readBootLog(situation: Situation, failures: readonly Failure[]): Remedy[] {
+  const explained = failures.filter(({ cause, component }) => cause !== Cause.UNKNOWN || component)
+    .flatMap(({ machines }) => machines.map(({ id }) => id));
+  const machine = situation.machines.find((each) =>
+    isConnected(each) && isStuckInBoot(situation, each) && !explained.includes(each.id) &&
+    each.cause?.code === MachineReason.MachineUnhealthy.code
+  );
+  if (machine === undefined) return [];
+  const name = namesOf(machine);
+  const description = `Fix what the boot of ${name} waits for. Its kernel log names the service, ` +
+    `and \`${sh`talosctl --nodes ${name} services`}\` shows the state of each.`;
+  const command = sh`batuta ctl machine logs ${machine.id}`;
+  return manual(description, "manual", [machine]).map((one) => ({ ...one, command }));
 }
 
 function manual(description: string, action: ManualStep, machines: readonly Row[]): Remedy[] {
