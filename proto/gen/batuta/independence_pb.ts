@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/independence.proto.
  */
 export const file_batuta_independence: GenFile = /*@__PURE__*/
-  fileDesc("ChliYXR1dGEvaW5kZXBlbmRlbmNlLnByb3RvEgZiYXR1dGEiVgoQU2VydmVyRGVwZW5kZW5jeRIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSEQoJbmV4dF9zdGVwGAMgASgJEhAKCGNvbW1hbmRzGAQgAygJIqIBChdDbHVzdGVySW5kZXBlbmRlbmNlU3BlYxIQCghtYWNoaW5lcxgBIAEoDRIuCgxkZXBlbmRlbmNpZXMYAiADKAsyGC5iYXR1dGEuU2VydmVyRGVwZW5kZW5jeRIXCg9zdGFsZV9hZGRyZXNzZXMYAyADKAkSLAoKdW52ZXJpZmllZBgEIAMoCzIYLmJhdHV0YS5TZXJ2ZXJEZXBlbmRlbmN5IpIBChZDbHVzdGVyQ2xvY2tTdGF0dXNTcGVjEkQKC3VuY29uZmlybWVkGAEgAygLMi8uYmF0dXRhLkNsdXN0ZXJDbG9ja1N0YXR1c1NwZWMuVW5jb25maXJtZWRFbnRyeRoyChBVbmNvbmZpcm1lZEVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEicwoUQ2x1c3RlckRuc1N0YXR1c1NwZWMSEwoLc2hhcmVkX25vZGUYASABKAkSCwoDcG9kGAIgASgJEhQKDGlzX3NwcmVhZGluZxgDIAEoCBISCgp3YXNfc3ByZWFkGAQgASgIEg8KB2V2aWN0ZWQYBSADKAliBnByb3RvMw");
+  fileDesc("ChliYXR1dGEvaW5kZXBlbmRlbmNlLnByb3RvEgZiYXR1dGEiVgoQU2VydmVyRGVwZW5kZW5jeRIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSEQoJbmV4dF9zdGVwGAMgASgJEhAKCGNvbW1hbmRzGAQgAygJIqIBChdDbHVzdGVySW5kZXBlbmRlbmNlU3BlYxIQCghtYWNoaW5lcxgBIAEoDRIuCgxkZXBlbmRlbmNpZXMYAiADKAsyGC5iYXR1dGEuU2VydmVyRGVwZW5kZW5jeRIXCg9zdGFsZV9hZGRyZXNzZXMYAyADKAkSLAoKdW52ZXJpZmllZBgEIAMoCzIYLmJhdHV0YS5TZXJ2ZXJEZXBlbmRlbmN5IpIBChZDbHVzdGVyQ2xvY2tTdGF0dXNTcGVjEkQKC3VuY29uZmlybWVkGAEgAygLMi8uYmF0dXRhLkNsdXN0ZXJDbG9ja1N0YXR1c1NwZWMuVW5jb25maXJtZWRFbnRyeRoyChBVbmNvbmZpcm1lZEVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEigwEKFENsdXN0ZXJEbnNTdGF0dXNTcGVjEhMKC3NoYXJlZF9ub2RlGAEgASgJEgsKA3BvZBgCIAEoCRIUCgxpc19zcHJlYWRpbmcYAyABKAgSEgoKd2FzX3NwcmVhZBgEIAEoCBIPCgdldmljdGVkGAUgAygJEg4KBm91dGFnZRgGIAEoCWIGcHJvdG8z");
 
 /**
  * Why machines do not boot while the server, the time servers and discovery are unreachable.
@@ -153,6 +153,13 @@ export type ClusterDnsStatusSpec = Message<"batuta.ClusterDnsStatusSpec"> & {
    * @generated from field: repeated string evicted = 5;
    */
   evicted: string[];
+
+  /**
+   * While the cluster is new and none of its CoreDNS pods is ready: the state of one. Otherwise empty.
+   *
+   * @generated from field: string outage = 6;
+   */
+  outage: string;
 };
 
 /**
