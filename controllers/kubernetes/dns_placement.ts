@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Reads where the CoreDNS replicas of a cluster run. @module */
+/** Reads whether and where the CoreDNS replicas of a cluster run. @module */
 
 import { asText, asTrees, type Tree, valueAt } from "../../adapters/kubernetes/objects.ts";
+import { readListedPod } from "../../adapters/kubernetes/listed_pod.ts";
 import { blockerOf } from "../../adapters/kubernetes/placement.ts";
 import {
   occupiesNode,
@@ -39,6 +40,21 @@ export async function readDnsPlacement(
     // Other controllers report an API that does not answer.
     if (codeOf(error) === undefined) throw error;
     return { kind: "unknown" };
+  }
+}
+
+/** The state of a CoreDNS pod if none is ready, and otherwise empty; absent if the API does not answer. */
+export async function readDnsOutage(
+  list: (path: string) => Promise<readonly Tree[]>,
+): Promise<string | undefined> {
+  try {
+    const pods = (await list(PODS)).map(readListedPod).filter(occupiesNode);
+    const [pod] = pods;
+    if (pod === undefined || pods.some(({ isReady }) => isReady)) return "";
+    const state = pod.node === "" ? "Pending" : "its readiness probe has not passed";
+    return `${pod.name}: ${pod.error || state}`;
+  } catch (error) {
+    if (codeOf(error) === undefined) throw error;
   }
 }
 

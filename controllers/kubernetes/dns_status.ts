@@ -2,6 +2,7 @@
 
 /**
  * Records whether all CoreDNS replicas run on one node, and moves one of them in a new cluster.
+ * It also records that none of them is ready there, for the command that creates the cluster.
  *
  * Talos's manifest only prefers different nodes, so the first node that is ready gets both replicas.
  * One eviction lets the scheduler choose again. It leaves the Deployment as Talos made it.
@@ -10,7 +11,7 @@
  */
 
 import type { KubernetesApi } from "../../adapters/kubernetes/api.ts";
-import type { KubernetesPod } from "../../adapters/kubernetes/objects.ts";
+import type { KubernetesPod, Tree } from "../../adapters/kubernetes/objects.ts";
 import type { Clock } from "../../lib/base/clock.ts";
 import { type Controller, defineController } from "../../lib/cosi/controller.ts";
 import { type FactsOf, many, narrowed, one, quiet } from "../../lib/cosi/inputs.ts";
@@ -24,7 +25,7 @@ import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { ClusterDnsStatus } from "../../resources/risk/independence.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../shared/kubernetes_target.ts";
-import { type DnsPlacement, readDnsPlacement } from "./dns_placement.ts";
+import { type DnsPlacement, readDnsOutage, readDnsPlacement } from "./dns_placement.ts";
 import { findWriteBlocker } from "./write_blocker.ts";
 import { GateState } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { CLUSTER_HOLDS } from "../shared/holds.ts";
@@ -34,7 +35,7 @@ const NEW_CLUSTER_MS = 24 * 3_600_000;
 
 /** The nodes of the CoreDNS replicas are read at least this often. @limit Clusters */
 const SLOWEST_POLL_MS = 5 * 60_000;
-/** The interval while they share a node, so that `doctor` soon sees a correction. */
+/** The interval while they share a node or none is ready, so that `doctor` soon sees a correction. */
 const SHARED_POLL_MS = 30_000;
 /** The interval in a cluster that has just been created. It grows with the cluster's age. */
 const FASTEST_POLL_MS = 1_000;
@@ -43,15 +44,20 @@ const POLLS_PER_AGE = 10;
 /** The scheduler may choose the same node again. */
 const MAX_EVICTIONS = 3;
 
-function hasSeveralNodes(status: SpecOf<typeof KubernetesStatus> | undefined): boolean {
-  return (status?.nodes.filter(({ ready }) => ready).length ?? 0) > 1;
+function hasNodes(status: SpecOf<typeof KubernetesStatus> | undefined): boolean {
+  return (status?.nodes.length ?? 0) > 0;
+}
+
+/** More than two make no difference. */
+function countReadyNodes(status: SpecOf<typeof KubernetesStatus> | undefined): number {
+  return Math.min(2, status?.nodes.filter(({ ready }) => ready).length ?? 0);
 }
 
 const INPUTS = {
   ...KUBERNETES_TARGET_INPUTS,
   current: quiet(one(ClusterDnsStatus)),
   bootstrap: one(ClusterBootstrapStatus),
-  nodes: narrowed(KubernetesStatus, hasSeveralNodes),
+  nodes: narrowed(KubernetesStatus, (spec) => [hasNodes(spec), countReadyNodes(spec)]),
   holds: quiet(CLUSTER_HOLDS),
   disruptions: quiet(many(MachineDisruption, LABEL_CLUSTER)),
   configs: quiet(many(ClusterMachineConfigStatus, LABEL_CLUSTER)),
@@ -74,10 +80,17 @@ export function clusterDnsStatusController({ kubernetes, clock }: {
       const knownNode = maySpread({ ...inputs, nowMs })
         ? undefined
         : inputs.current?.spec.sharedNode;
-      const placement: DnsPlacement = target && hasSeveralNodes(inputs.nodes?.spec)
-        ? await readDnsPlacement((path) => kubernetes.list(target, path, { signal }), knownNode)
+      const lists = new Map<string, Promise<readonly Tree[]>>();
+      const list = target &&
+        ((path: string) =>
+          lists.getOrInsertComputed(path, () => kubernetes.list(target, path, { signal })));
+      const placement: DnsPlacement = list && countReadyNodes(inputs.nodes?.spec) > 1
+        ? await readDnsPlacement(list, knownNode)
         : { kind: "nothingToMove" };
-      return { target, placement, nowMs };
+      const isNew = ageMsOf({ ...inputs, nowMs }) < NEW_CLUSTER_MS;
+      // Pending pods are recorded too, so that the outage is known before a Node becomes ready.
+      const outage = list && isNew && hasNodes(inputs.nodes?.spec) ? await readDnsOutage(list) : "";
+      return { target, placement, outage, nowMs };
     },
     plan: planDnsStatus,
     act: async (_cluster, pod, { facts: { target }, signal }) => {
@@ -104,25 +117,28 @@ function maySpread(facts: Facts): boolean {
 /** The action is the pod to evict. */
 function planDnsStatus(
   _cluster: Resource<typeof Cluster>,
-  facts: Facts & { readonly placement: DnsPlacement },
+  facts: Facts & { readonly placement: DnsPlacement; readonly outage: string | undefined },
 ): Plan<typeof ClusterDnsStatus, KubernetesPod> {
-  const { current, placement } = facts;
+  const { current, placement, outage = current?.spec.outage ?? "" } = facts;
   const { wasSpread = false, evicted = [] } = current?.spec ?? {};
   const retryAfterMs = Math.min(
     Math.max(FASTEST_POLL_MS, ageMsOf(facts) / POLLS_PER_AGE),
-    placement.kind === "shared" ? SHARED_POLL_MS : SLOWEST_POLL_MS,
+    placement.kind === "shared" || outage !== "" ? SHARED_POLL_MS : SLOWEST_POLL_MS,
   );
   const write = { kind: "write", retryAfterMs } as const;
   if (placement.kind === "unknown") return { ...write, spec: current?.spec ?? {} };
   if (placement.kind !== "shared") {
-    return { ...write, spec: { evicted, wasSpread: wasSpread || placement.kind === "spread" } };
+    return {
+      ...write,
+      spec: { outage, evicted, wasSpread: wasSpread || placement.kind === "spread" },
+    };
   }
   const { pod } = placement;
   const isChosen = evicted.includes(pod.uid);
   const hasAttempt = isChosen || evicted.length < MAX_EVICTIONS;
   // If this replica is ready, all are, so another one keeps answering.
   const isSpreading = pod.isReady && hasAttempt && maySpread(facts);
-  const spec = { sharedNode: pod.node, pod: pod.name, isSpreading, wasSpread, evicted };
+  const spec = { sharedNode: pod.node, pod: pod.name, isSpreading, wasSpread, evicted, outage };
   if (!isSpreading) return { ...write, spec };
   return isChosen
     ? { ...write, spec, action: pod }

@@ -35,7 +35,7 @@ export const ClusterClockStatus = defineResource({
   ephemeral: true,
 });
 
-/** Whether the CoreDNS replicas of a cluster share a node; the ID is the cluster's name. */
+/** Whether the CoreDNS replicas of a cluster have started, and share a node; the ID is the cluster's name. */
 export const ClusterDnsStatus = defineResource({
   type: "ClusterDnsStatuses.batuta.altlinux.org",
   namespace: "default",

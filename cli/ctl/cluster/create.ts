@@ -24,6 +24,7 @@ import {
   readClusterRequest,
   type TemplateOptions,
 } from "./create_template.ts";
+import { awaitFirstPods } from "./first_pods.ts";
 import { followProgress } from "./progress.ts";
 import type { WaitOptions } from "../wait_options.ts";
 
@@ -107,9 +108,11 @@ export async function runClusterCreate(word: string, options: CreateOptions): Pr
         `cluster ${name} is created; to follow it, run "${sh`batuta ctl cluster status ${name}`}"`,
       );
     }
+    const untilMs = Date.now() + timeoutMs;
     await followProgress({ state, channel }, name, { state: "ready" }, timeoutMs);
     console.log(
-      `cluster ${name} is ready; to use it, run:\n  ${sh`batuta ctl kubeconfig ${name}`}\n  kubectl get nodes`,
+      await awaitFirstPods(state, name, untilMs) ??
+        `cluster ${name} is ready; to use it, run:\n  ${sh`batuta ctl kubeconfig ${name}`}\n  kubectl get nodes`,
     );
   });
 }

@@ -6,6 +6,7 @@ import { CodedError } from "../../../lib/base/errors.ts";
 import { oneLine } from "../../../lib/base/words.ts";
 import type { ChangeSet } from "../../../resources/templates/change_set.ts";
 import type { Server } from "../answers.ts";
+import { awaitFirstPods } from "../cluster/first_pods.ts";
 import { findLastingStop, followRollout, isCurrent } from "../rollout/follow.ts";
 
 /**
@@ -36,7 +37,9 @@ export async function reportRollouts(
       continue;
     }
     if (isInSync) console.log(`cluster ${cluster} matches its template`);
-    else console.log(`cluster ${cluster} is ready`);
+    else {console.log(
+        await awaitFirstPods(server.state, cluster, untilMs) ?? `cluster ${cluster} is ready`,
+      );}
     if (first === undefined) continue;
     console.error(`batuta: the rollout of cluster ${cluster} continues: ${oneLine(first.message)}`);
   }
