@@ -25,6 +25,7 @@ import { managerOf } from "../../../resources/git_sources/managed.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { RotateKubernetesCA, RotateTalosCA } from "../../../resources/rotation/rotation.ts";
+import { ClusterSite } from "../../../resources/site/site.ts";
 import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
 
@@ -85,7 +86,7 @@ function isCause(past: PastChange, { change, started }: RolloutSpec, cluster: st
       return isOf(ExtensionsConfiguration, KernelArgs) && distanceMs < SCHEMATIC_MS;
     case Kind.SETTINGS:
     case Kind.CONFIG:
-      return isOf(Cluster, MachineSet) && distanceMs < RECORDING_MS;
+      return isOf(Cluster, MachineSet, ClusterSite) && distanceMs < RECORDING_MS;
   }
 }
 

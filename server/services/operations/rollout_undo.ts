@@ -25,6 +25,7 @@ import { describeRollout } from "../../../controllers/shared/recorded_rollouts.t
 import { Rollout } from "../../../resources/rollout/rollout.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
+import { ClusterSite } from "../../../resources/site/site.ts";
 import { type Expansion, mergeExpansions } from "./expansion.ts";
 import { expandRevert } from "./revert.ts";
 import { noteOn } from "./rollout_maintenance.ts";
@@ -235,7 +236,9 @@ function undoSettings(context: VerbContext, cluster: string, rollout: NamedRollo
   const past = number === 0n ? undefined : context.readChange(number);
   const isLastEditOfCluster = past?.type === Cluster.type && past.before !== undefined &&
     isAs(Cluster, context.view.peek(refOf(Cluster, cluster)), past.after);
-  if (past && (rollout.change.kind === Kind.IMAGE || isLastEditOfCluster)) {
+  const isLastSiteRevision = past?.type === ClusterSite.type &&
+    isAs(ClusterSite, context.view.peek(refOf(ClusterSite, cluster)), past.after);
+  if (past && (rollout.change.kind === Kind.IMAGE || isLastEditOfCluster || isLastSiteRevision)) {
     return expandRevert(context.view, past);
   }
   throw refuse(

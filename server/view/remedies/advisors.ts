@@ -40,6 +40,7 @@ import {
   undoBlockingPatches,
   undoFinishedUpgrade,
   undoHeld,
+  undoRemainingSettings,
   undoSuspects,
   undoUnfinished,
   undoWaiting,
@@ -133,6 +134,7 @@ async function adviseFailedGate(situation: Situation): Promise<Remedy[]> {
   const changed = machines.filter(({ id }) => !failsAfterRollback(reader, id));
   const remedies = [
     ...undoSuspects({ ...situation, machines: changed }),
+    ...undoRemainingSettings(situation),
     ...await repairMachines(situation),
   ];
   const failsHealthCheck = machines.some(({ id }) => {

@@ -28,6 +28,7 @@ import { latestRollouts } from "../../../resources/rollout/participants.ts";
 import { talosMinor } from "../../../lib/lang/version.ts";
 import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
 import {
+  failsAfterRollback,
   hasFailedToJoin,
   listFailingRollouts,
   listSuspectRollouts,
@@ -97,6 +98,17 @@ export function undoSuspects(situation: Situation): Remedy[] {
   return machines.some((machine) => hasFailedToJoin(reader, machine))
     ? undo(situation, listRollouts(situation).filter(({ ended }) => ended === undefined))
     : [];
+}
+
+/** A rollback restores only patches. If it has not helped, the settings that came with them are suspect. */
+export function undoRemainingSettings(situation: Situation): Remedy[] {
+  const { reader, machines } = situation;
+  const settings = machines.filter((each) =>
+    isConnected(each) && failsAfterRollback(reader, each.id)
+  )
+    .flatMap(({ id }) => listFailingRollouts(reader, id))
+    .filter(({ change }) => change?.kind === Kind.SETTINGS);
+  return undoByKeys(situation, settings.map(({ change }) => keyOfChange(change)));
 }
 
 /** Undoes the rollouts that a failure holds, even if the failed machine has left. */
