@@ -735,7 +735,7 @@ export interface Schemas {
   "batuta.ClusterClockStatusSpec": { unconfirmed: Record<string, string> };
   "batuta.ClusterDiskKeySpec": { keyId: string; deleted: boolean };
   "batuta.ClusterDisruptionsSpec": { grants: Schemas["batuta.DisruptionGrant"][]; waits: Schemas["batuta.DisruptionWait"][]; unavailable: string[]; checkRound?: string; lastMachine: string; lastMachineUntil?: string };
-  "batuta.ClusterDnsStatusSpec": { sharedNode: string; pod: string; isSpreading: boolean; wasSpread: boolean; evicted: string[] };
+  "batuta.ClusterDnsStatusSpec": { sharedNode: string; pod: string; isSpreading: boolean; wasSpread: boolean; evicted: string[]; outage: string };
   "batuta.ClusterDrainStatusSpec": { drains: Schemas["batuta.NodeDrain"][]; rollouts: Schemas["batuta.RolloutWorkloads"][]; avoidedNodes: string[]; evictions: string[] };
   "batuta.ClusterHealthCheckStatusSpec": { checks: Schemas["batuta.HealthCheckStatus"][] };
   "batuta.ClusterHookStatusSpec": { runs: Schemas["batuta.HookRun"][] };
