@@ -156,3 +156,21 @@ Deno.test("an edit waits for a late rollback, unless that is undone, held, compl
     [],
   );
 });
+
+Deno.test("a late rollback begins before an edit that is not applied yet, but is not proposed or repeated", () => {
+  const config = fakeResource(ClusterMachineConfig, "w1", {});
+  const edit = (facts: Partial<RollbackFacts>) =>
+    plan({ config, desired: patches({ a: "edited" }), ...facts });
+  const first = edit({});
+  deepStrictEqual([first?.restored?.texts, first && heldPatches(first)], [["good"], []]);
+  const refused = { clusterMachineConfigSha256: "1", lastConfigError: "not valid" };
+  deepStrictEqual(
+    [
+      edit({ desired: patches({ a: "good" }) }),
+      edit({ isHeld: true }),
+      edit({ candidate: { risks: [], reboots: true } }),
+      edit({ status: fakeResource(ClusterMachineConfigStatus, "w1", refused) }),
+    ].filter(Boolean),
+    [],
+  );
+});

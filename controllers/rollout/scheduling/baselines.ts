@@ -7,7 +7,13 @@ import { selectForBaseline } from "./canary.ts";
 import { type Checking, findById, type SlotInputs } from "./slot_inputs.ts";
 import { candidatesOf, type SlotFacts } from "./slot_queue.ts";
 import { ETCD_DOWN_MS } from "../../safety/timers.ts";
-import { writtenMs } from "../../../lib/cosi/resource.ts";
+import { instantMs, writtenMs } from "../../../lib/cosi/resource.ts";
+import {
+  type MachineObservationSpec,
+  MachineObservationSpec_Operation as Operation,
+} from "../../../proto/gen/batuta/observation_pb.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
+import { isFailureSettled, ownFaultsOf } from "../observer/verdict.ts";
 
 /** How many machines are checked in one reconciliation. */
 const BATCH = 32;
@@ -28,18 +34,30 @@ export async function withBaselines(
     next.slice(0, BATCH).map(async ({ id }) => ({
       id,
       ...await readBaseline(id, reader, signal),
+      observation: (await reader.find(MachineObservation, id))?.spec,
     })),
   );
   return {
     ...facts,
     baselines: new Map(baselines.map(({ id, findings }) => [id, findings])),
     outcomes: new Map(baselines.map(({ id, outcomes }) => [id, outcomes])),
-    unsettled: baselines.filter(({ id, findings, isSettled }) => {
+    unsettled: baselines.filter(({ id, findings, isSettled, observation }) => {
       const isEtcdStarting = findings.some(({ check }) => check === "etcd") &&
         isStarting(id, facts, members);
-      return !isSettled || isEtcdStarting;
+      return !isSettled || isEtcdStarting ||
+        findings.length > 0 && awaitsVerdict(observation, facts);
     }).map(({ id }) => id),
   };
+}
+
+/** A fault that the last configuration may have caused is not tolerated before the observer has judged it. */
+function awaitsVerdict(
+  observation: MachineObservationSpec | undefined,
+  { nowMs }: SlotFacts,
+): boolean {
+  if (observation?.operation !== Operation.CONFIG || observation.failure) return false;
+  return instantMs(observation.until) > nowMs && ownFaultsOf(observation).length > 0 &&
+    !isFailureSettled(observation, { nowMs });
 }
 
 /** etcd may start later than a short stabilization period ends, and must not be tolerated then. */

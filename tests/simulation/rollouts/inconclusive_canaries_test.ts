@@ -27,7 +27,7 @@ for (const step of ["an early edit", "an edit", "a retry"] as const) {
     await site.until("all get the patch", () => world.machines.every(hasPatch), 10 * MINUTE_MS);
     await fixture.wait(1.5);
     site.isUnhealthy = (machine) => hasPatch(machine) && !machine.isControlPlane;
-    if (step === "an early edit") await fixture.wait(0.5);
+    if (step === "an early edit") await fixture.wait(0.05);
     else await site.until("the first rollback", () => !site.workers.every(hasPatch));
     const configs = site.workers.map(({ config }) => config?.text);
     if (step === "a retry") await fixture.ctl("rollout resume one/config --no-wait");
