@@ -36,10 +36,10 @@ export async function reportRollouts(
       isLate ||= waitMs !== undefined && cause === "";
       continue;
     }
-    if (isInSync) console.log(`cluster ${cluster} matches its template`);
-    else {console.log(
-        await awaitFirstPods(server.state, cluster, untilMs) ?? `cluster ${cluster} is ready`,
-      );}
+    const result = isInSync
+      ? `cluster ${cluster} matches its template`
+      : await awaitFirstPods(server.state, cluster, untilMs) ?? `cluster ${cluster} is ready`;
+    console.log(result);
     if (first === undefined) continue;
     console.error(`batuta: the rollout of cluster ${cluster} continues: ${oneLine(first.message)}`);
   }
