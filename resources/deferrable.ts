@@ -10,6 +10,7 @@
  */
 
 import type { ResourceType } from "../lib/cosi/resource.ts";
+import { EtcdBackupKey } from "./backup/etcd_backups.ts";
 import { ClusterMachineConfig } from "./config/machine_config.ts";
 import { ClusterAffiliates } from "./kubernetes/discovery.ts";
 import { MachineJoinConfig } from "./link/join_config.ts";
@@ -24,6 +25,7 @@ const WITHOUT_OWN_KEYS: ReadonlySet<ResourceType> = new Set([
   ChangePage,
   ClusterAffiliates,
   ClusterMachineConfig,
+  EtcdBackupKey,
   MachineJoinConfig,
   NotificationAlert,
   NotificationMessage,

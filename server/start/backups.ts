@@ -10,7 +10,7 @@ import type { TunnelDialer } from "../../talos/dial.ts";
 import { createEtcdDiskApi } from "../../talos/etcd_disk.ts";
 import { createDedicatedSessionOpener } from "../../talos/dedicated_session.ts";
 import { scrapedGauge } from "../metrics/scraped_gauge.ts";
-import { type Context, startReconcilers, untilStored } from "./context.ts";
+import { type Context, startReconcilers } from "./context.ts";
 import { listResources, peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import { backupOverdueMs, EtcdBackupStatus } from "../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -69,7 +69,7 @@ export function archivesOf({ etcdBackup }: Context["config"]): FindArchive {
 /** Keeps the backups of deleted clusters. Must finish before a controller can delete a cluster. */
 export async function startBackupRetention(context: Context, state: StateCore): Promise<void> {
   const { config, clock, log } = context;
-  await untilStored(context, state, () => retainAllKeys(state));
+  await retainAllKeys(state);
   const [findArchive, retentionMs] = [archivesOf(config), config.etcdBackup.keepAfterDeletion];
   const reconciler = deletedClusterReconciler({ state, findArchive, retentionMs, clock, log });
   startReconcilers(context, state, reconciler);

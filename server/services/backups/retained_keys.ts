@@ -10,6 +10,7 @@
 
 import type { FindArchive } from "../../../adapters/backups/archive.ts";
 import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import { deferring } from "../../../lib/cosi/state/write_outage.ts";
 import { listResources, peekResource, putResource } from "../../../lib/cosi/typed.ts";
 import { EtcdBackupEncryption, EtcdBackupKey } from "../../../resources/backup/etcd_backups.ts";
 import { ClusterSecret, ClusterUUID } from "../../../resources/cluster/cluster_identity.ts";
@@ -22,10 +23,13 @@ async function retainKey(state: StateCore, cluster: string): Promise<void> {
   await putResource(state, EtcdBackupKey, { id, spec: { cluster, encryptionKey, secrets } });
 }
 
-/** Copies the keys of all clusters, including those whose backups an earlier release made. */
+/**
+ * Copies the keys of all clusters, including those whose backups an earlier release made. On a full
+ * disk the copies stay in memory, and are stored before any write that could delete the originals.
+ */
 export async function retainAllKeys(state: StateCore): Promise<void> {
   const keys = listResources(state, EtcdBackupEncryption);
-  await Promise.all(keys.map(({ metadata }) => retainKey(state, metadata.id)));
+  await Promise.all(keys.map(({ metadata }) => retainKey(deferring(state), metadata.id)));
 }
 
 /** Wraps archives so that they copy a cluster's keys before saving its backup. */
