@@ -4,6 +4,7 @@ import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:asse
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { HELP_PATH, helpFile } from "../server/ui/files.ts";
+import { renderManual } from "./manual_pages.ts";
 import { manualFiles } from "./manual_site.ts";
 import { ROOT } from "./tree.ts";
 
@@ -28,6 +29,17 @@ Deno.test("every help link of the web interface leads to a page and a heading", 
   );
   ok(links.length > 5);
   deepStrictEqual(links.filter(({ target }) => !resolves(target)), []);
+});
+
+Deno.test("daily tasks have a heading, by which the search of the web interface finds them", () => {
+  const headings = renderManual(join(ROOT, "docs")).pages
+    .filter(({ path }) => !path.startsWith("reference/"))
+    .flatMap(({ sections }) => sections.map(({ heading }) => heading.toLowerCase()));
+  const tasks = [
+    ...["static ip", "vip", "host name", "node label", "taint", "cilium", "not ready"],
+    ...["machine's configuration", "replace a dead machine", "move a worker"],
+  ];
+  deepStrictEqual(tasks.filter((task) => !headings.some((each) => each.includes(task))), []);
 });
 
 Deno.test("every link and image in the served manual has a target", () => {
