@@ -122,9 +122,19 @@ export function uiTest(
     { ignore: !HAS_BROWSER },
     async (t) => {
       await using ui = await startUi(options);
-      await test(ui, t);
+      await test(ui, endingAtFailure(t));
     },
   );
+}
+
+/** Steps share a page. After a failed one, each of the others would wait for its whole timeout. */
+function endingAtFailure(t: Deno.TestContext): Deno.TestContext {
+  const step = async (...args: Parameters<typeof t.step>): Promise<boolean> => {
+    const hasPassed = await t.step(...args);
+    if (hasPassed || (args[0] as Partial<Deno.TestStepDefinition>).ignore) return hasPassed;
+    throw new Error("A step has failed, so the later ones did not run");
+  };
+  return { name: t.name, origin: t.origin, step } as Deno.TestContext;
 }
 
 /** Signs a user in, creating the account if needed. Returns the cookie as `name=value`. */
