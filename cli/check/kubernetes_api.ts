@@ -13,6 +13,7 @@ import {
 } from "../ctl/adoption/kubernetes_client.ts";
 
 const DIAL_TIMEOUT_MS = 5_000;
+const FROM_ETCD = "/api/v1/namespaces?fieldSelector=metadata.name%3Dkube-system";
 
 /** The Kubernetes API of a cluster. */
 export interface KubernetesApi {
@@ -36,8 +37,10 @@ async function refuses({ host, port }: KubernetesAccess): Promise<boolean> {
 
 /** The route that answers first, or why none does. */
 function firstAnswering(routes: readonly KubernetesAccess[]): Promise<KubernetesAccess | string> {
+  // An API server tells its version also without etcd. A single route may lack further rights.
+  const path = routes.length > 1 ? FROM_ETCD : "/version";
   return Promise.any(routes.map(async (each) => {
-    await listCollection(each, "/version");
+    await listCollection(each, path);
     return each;
   })).catch(({ errors: [first] }: AggregateError) => {
     if (first === undefined) return "pass --kubeconfig to read Kubernetes";

@@ -27,6 +27,7 @@ const DAY_MS = 86_400_000;
 const SECRETS_PATCH = `machine:
   env: {SITE: hidden-in-a-variable}
   files: [{path: /var/a, op: create, content: hidden-in-a-file}]`;
+const BAD_API_SERVER = "cluster: {apiServer: {extraArgs: {no-such-flag: '1'}}}";
 const NO_DISCOVERY = "cluster: {discovery: {enabled: false}}";
 
 /** The emulator counts a GET as `Kubernetes`, and any other method as `KubernetesWrite`. */
@@ -276,13 +277,22 @@ async function findsDeadApiServers(fixture: Fixture): Promise<void> {
   const { talosconfig } = await readerOf(fixture);
   const access = await readAccess({ talosconfig: fixture.talosconfig }, Date.now());
   using found = await findNodes({ ...access, nodes: cluster.addresses.slice(0, 3) });
-  const patch = "cluster: {apiServer: {extraArgs: {no-such-flag: '1'}}}";
   for (const node of found.nodes) {
-    await applyWithoutReboot(node, applyPatches(node.config, [patch]));
+    await applyWithoutReboot(node, applyPatches(node.config, [BAD_API_SERVER]));
     const refused = new RegExp(`SERIOUS +kube-apiserver refuses .*${node.address}:6443`);
     await eventually(() => expect({}, 1, [refused, /SERIOUS .*kube-apiserver-\S+ not ready/]));
   }
   await expect({ talosconfig }, 1, [/SERIOUS .*kube-apiserver-\S+ not ready/]);
+}
+
+async function asksEveryEndpoint({ cluster, talosconfig, expect }: Fixture): Promise<void> {
+  const access = await readAccess({ talosconfig }, Date.now());
+  using found = await findNodes({ ...access, nodes: access.endpoints.slice(0, 1) });
+  const [first] = found.nodes;
+  assert.ok(first && access.endpoints.length > 1);
+  await applyWithoutReboot(first, applyPatches(first.config, [BAD_API_SERVER]));
+  const refused = new RegExp(`SERIOUS +kube-apiserver refuses .*${first.address}:6443`);
+  await eventually(() => expect({}, 1, [refused, new RegExp(`${cluster.addresses[3]} +worker`)]));
 }
 
 /** Repeats an assertion until the emulated cluster has reacted. */
@@ -350,6 +360,9 @@ Deno.test("check previews rendered configurations, and only reads", () =>
   onCluster([], previewsRenderings, commentsAsCommand, hasOnlyRead));
 
 Deno.test("check fails while API servers are down", () => onCluster([], findsDeadApiServers));
+
+Deno.test("check finds the nodes without discovery while the first API server is down", () =>
+  onCluster([NO_DISCOVERY], asksEveryEndpoint));
 
 fullTest(
   "check previews patches and upgrades, and only reads",

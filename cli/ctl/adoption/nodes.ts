@@ -88,7 +88,10 @@ async function listNodes(access: ClusterAccess): Promise<readonly Wanted[]> {
   const at = (address: string) => ({ addresses: [address] });
   if (access.nodes.length > 0) return access.nodes.map(at);
   const failures: string[] = [];
-  for (const address of [...access.endpoints, ...access.knownNodes]) {
+  let hasAnswered = false;
+  for (const address of new Set([...access.endpoints, ...access.knownNodes])) {
+    // Another control plane's API server may work. Further nodes have none.
+    if (hasAnswered && !access.endpoints.includes(address)) break;
     const first = await readNode({ ...access, endpoints: [] }, at(address));
     if (typeof first === "string") {
       failures.push(first);
@@ -109,6 +112,9 @@ async function listNodes(access: ClusterAccess): Promise<readonly Wanted[]> {
         ...(others ?? []).map(({ name, addresses }) => ({ hostname: name, addresses })),
       ];
     }
+    hasAnswered = true;
+  }
+  if (hasAnswered) {
     if (access.knownNodes.length > 0) return access.knownNodes.map(at);
     throw new CodedError(
       "failedPrecondition",
