@@ -75,6 +75,7 @@ export function answerKubernetes(
     );
   }
   if (/^\/(?:healthz|livez|readyz)/.test(path)) return health(path, state);
+  if (method === "GET" && path === "/version") return json(200, versionOf(state.version));
   if (!state.isHealthy()) return failure(500, "InternalError", "etcdserver: no leader");
   const fullSinceMs = state.refusesWritesSinceMs?.();
   if (
@@ -86,7 +87,6 @@ export function answerKubernetes(
     state.pods.bare.answer(request, state.objects) ??
     (state.objects && answerServiceProxy(request, state.objects));
   if (ofWorkloads !== undefined) return ofWorkloads;
-  if (method === "GET" && path === "/version") return json(200, versionOf(state.version));
   if (method === "GET" && path === "/api") {
     return json(200, { kind: "APIVersions", versions: ["v1"] });
   }

@@ -85,6 +85,7 @@ const CASES: readonly [what: string, status: number, reply: () => KubernetesRepl
   ["only masters delete nodes", 403, () => ask("DELETE", "/api/v1/nodes/one", { user: READER })],
   ["without etcd it is not ready", 500, () => ask("GET", "/readyz", { isHealthy: false })],
   ["without etcd it is alive", 200, () => ask("GET", "/livez", { isHealthy: false })],
+  ["without etcd it tells its version", 200, () => ask("GET", "/version", { isHealthy: false })],
   ["without etcd there is no data", 500, () => ask("GET", "/api/v1/nodes", { isHealthy: false })],
   ["an unknown node is not found", 404, () => ask("GET", "/api/v1/nodes/two")],
   ["other resources are not found", 404, () => ask("GET", "/api/v1/services")],
