@@ -13,7 +13,8 @@ const SCENARIO = fileURLToPath(new URL("./refused_writes_scenario.ts", import.me
 const canMount = hasProgram("unshare", "-rm", "true");
 
 for (const kind of WITH_FULL_TIER ? ["sqlite", "etcd", "child", "kv"] : ["sqlite"]) {
-  for (const seed of seeds(1, 2)) {
+  // With SQLite, every second seed restarts the server twice.
+  for (const seed of seeds(1, kind === "sqlite" ? 2 : 1)) {
     Deno.test({
       name: `the server outlasts refused writes of ${kind}, seed ${seed} (needs a mount namespace)`,
       ignore: !canMount || /etcd|child/.test(kind) && !hasProgram("etcdctl", "version"),
