@@ -12,7 +12,7 @@ import { ClusterSecret, ClusterUUID } from "../../../resources/cluster/cluster_i
 import { isDeferrable } from "../../../resources/deferrable.ts";
 import { retainAllKeys } from "./retained_keys.ts";
 
-Deno.test("a full disk does not hold up the copy of a backup key, which is stored before the key is deleted", async () => {
+Deno.test("a full disk does not block the copy of a backup key, which is stored before the key is deleted", async () => {
   await using cleanup = new AsyncDisposableStack();
   const folder = await Deno.makeTempDir();
   cleanup.defer(() => Deno.remove(folder, { recursive: true }));
