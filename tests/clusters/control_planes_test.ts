@@ -141,6 +141,7 @@ async function repair({ state, planes: [ill], spare, cluster: { etcd } }: Site):
   assert.deepEqual(
     events.map(({ what, machine }) => [what, machine]),
     ["reboot", "replace", "replaced"].map((what) => [what, ill.uuid]),
+    events.map(({ what, reason }) => `${what}: ${reason}`).join("\n"),
   );
   assert.deepEqual([ill.calls.get("Reboot"), ill.disk.config], [1, undefined]);
 }

@@ -127,6 +127,7 @@ async function creates(lab: Lab): Promise<void> {
   doesNotMatch(output, UUID);
   ok(await isInSync(lab));
   await fails(command, /it exists/);
+  match(await succeeds(`machine logs ${last}`), /\S/);
   match(await succeeds(`machine logs ${last} kubelet`), /\S/);
   await fails(`machine logs ${last} nothing`, /service "nothing"/);
 }

@@ -243,7 +243,7 @@ export const FOLLOWED_ELSEWHERE: ReadonlyMap<RegExp, string> = new Map([
   [/^cluster upgrade /, "simulation/drills/after_upgrade_test.ts"],
   [/^cluster set \S+ --reboot-anyway /, "simulation/drills/operations_test.ts"],
   [/^machine uncordon /, "simulation/drills/operations_test.ts"],
-  [/^machine logs \S+ \S+$/, "manual/everyday_test.ts"],
+  [/^machine logs \S+( \S+)?$/, "manual/everyday_test.ts"],
   [
     /^machine (replace|reboot) |^machine wipe \S+( --no-wait)?$|^machine readmit \S+ --as /,
     "simulation/drills/machines_test.ts",
