@@ -25,6 +25,7 @@ const WITHOUT_OWN_KEYS: ReadonlySet<ResourceType> = new Set([
   ChangePage,
   ClusterAffiliates,
   ClusterMachineConfig,
+  // Only its copy from an existing cluster is deferred, which the next start would repeat.
   EtcdBackupKey,
   MachineJoinConfig,
   NotificationAlert,

@@ -90,7 +90,7 @@ async function listNodes(access: ClusterAccess): Promise<readonly Wanted[]> {
   const failures: string[] = [];
   let hasAnswered = false;
   for (const address of new Set([...access.endpoints, ...access.knownNodes])) {
-    // Another control plane's API server may work. Further nodes have none.
+    // Another endpoint's API server may work. The other nodes are asked only if no endpoint answers.
     if (hasAnswered && !access.endpoints.includes(address)) break;
     const first = await readNode({ ...access, endpoints: [] }, at(address));
     if (typeof first === "string") {
