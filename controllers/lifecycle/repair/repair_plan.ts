@@ -256,6 +256,10 @@ function findSkipReason({ skipReason, replacement }: RepairMember): string | und
     (replacement === "none" ? undefined : "a user has requested its replacement");
 }
 
+function isBeingReplaced({ node, replacement }: RepairMember): boolean {
+  return replacement === "begun" || replacement === "asked" && node === undefined;
+}
+
 interface DecisionFacts extends RepairFacts {
   readonly maintenance: ClusterMaintenanceSpec;
   readonly outage: string | undefined;
@@ -271,6 +275,10 @@ function decide(
   const isUntouched = step === "watched" || step === "queued";
   const close = (what: string, reason: string): Move =>
     isUntouched ? { to: "closed" } : { to: "closed", event: [what, reason] };
+  // A withdrawal has no effect once a successor has been allocated.
+  if (step === "failed" && member !== undefined && isBeingReplaced(member)) {
+    return { to: "replacing" };
+  }
   // A closed case would be reopened, and would request a cancelled replacement again.
   const outlastsCancellation = step === "replacing" || step === "kept";
   if (member?.node === undefined) {

@@ -92,6 +92,17 @@ class RepairScenario {
   }
 }
 
+Deno.test("planRepair() reports a replacement whose withdrawal came too late", () => {
+  const gone = { node: undefined, replacement: "asked" } as const;
+  for (const seen of [[{ replacement: "begun" } as const, gone], [gone]]) {
+    const scenario = new RepairScenario().set("c1", UNHEALTHY).runTo(21);
+    scenario.set("c1", { condition: "failing" }).runTo(22);
+    assert.equal(scenario.actions.at(-1), "22 keep c1");
+    seen.forEach((change, at) => scenario.set("c1", { ...UNHEALTHY, ...change }).runTo(23 + at));
+    assert.deepEqual(scenario.events, ["reboot c1", "replace c1", "replaced c1"]);
+  }
+});
+
 Deno.test("planRepair() reboots, then replaces, one machine after the other", () => {
   const scenario = new RepairScenario().set("c1 w1", UNHEALTHY).runTo(60);
   assert.deepEqual(scenario.actions, ["10 reboot c1", "20 replace c1"]);
