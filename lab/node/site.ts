@@ -63,6 +63,12 @@ echo 0 >/proc/sys/net/bridge/bridge-nf-call-iptables ||
   { echo 'Cannot run real nodes: load the kernel module br_netfilter' >&2; exit 1; }
 `;
 
+/** With patterns, because `find` fails if an interface of the host is deleted meanwhile. */
+const LIST_SYSCTLS = `
+cd /proc/sys
+for path in net/* net/*/* net/*/*/* net/*/*/*/*; do [ ! -f "$path" ] || echo "$path"; done >"$1/sysctls"
+`;
+
 /** A running site. It is plain data, so that it can be sent to the fleet's thread. */
 export interface Site {
   readonly namespaces: Namespaces;
@@ -90,7 +96,7 @@ export async function startSite(cleanup: AsyncDisposableStack): Promise<Site> {
   }
   await Deno.copyFile(findAll("coredns")[0] ?? "", `${directory}/coredns`);
   await writeFiles(directory);
-  await runScript([], 'cd /proc/sys; find net -type f >"$1/sysctls"', directory);
+  await runScript([], LIST_SYSCTLS, directory);
   const stop = new AbortController();
   const registry = Deno.serve(
     { path: `${directory}/registry.sock`, signal: stop.signal, onListen: () => {} },

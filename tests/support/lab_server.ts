@@ -2,6 +2,7 @@
 
 /** Runs a lab as a separate process, for test clients written in other languages. @module */
 
+import { once } from "node:events";
 import { findKubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
 import { missingPackages } from "../../lab/node/programs.ts";
 import { endChild } from "./child_process.ts";
@@ -49,10 +50,13 @@ export async function startLab(args: readonly string[]): Promise<LabServer> {
   })();
   const find = async (text: string, deadlineMs: number): Promise<string> => {
     const deadline = AbortSignal.timeout(deadlineMs);
-    const over = new Promise((resolve) => deadline.addEventListener("abort", resolve));
-    while (!deadline.aborted) {
+    let isOver = false;
+    const over = Promise.race([once(deadline, "abort"), Promise.all([reading, logging])])
+      .then(() => isOver = true);
+    while (true) {
       const line = lines.find((candidate) => candidate.includes(text));
       if (line !== undefined) return line;
+      if (isOver) break;
       await Promise.race([wake.promise, over]);
     }
     throw new Error(`The lab did not say "${text}":\n${[...lines, ...errors].join("\n")}`);
