@@ -2,6 +2,7 @@
 
 /** Divides test files into jobs, and runs the jobs under one limit, the longest first. @module */
 
+import { dirname } from "node:path";
 import { packageOf } from "./tree.ts";
 import type { TestFile } from "./test_tiers.ts";
 
@@ -10,14 +11,17 @@ export interface Job {
   /** The file's path, or the range of a group. */
   readonly name: string;
   readonly files: readonly string[];
-  /** Its entry in the list of durations: the file's path, or the package of unit tests. */
+  /** Its entry in the list of durations: the file's path, or the folder of a group. */
   readonly key: string;
   /** One job holds the lock `NAME` at a time, two hold `NAME 2`, and any number `NAME shared`. */
   readonly locks: readonly string[];
 }
 
-/** Loading a package's imports takes longer than most of its tests, so its files share one load. */
-const FILES_PER_GROUP = 32;
+/**
+ * Loading a package's imports takes longer than most of its tests, so its files share one load. The
+ * files of the simulated world also share its compiled code and its settled clusters.
+ */
+const FILES_PER_GROUP = { unit: 32, simulated: 16 };
 
 /** The assumed CPU times of files that have not been measured, in seconds. */
 const GUESS = { unit: 0.5, required: 10, long: 40 };
@@ -26,8 +30,14 @@ function isUnit({ path, locks }: TestFile): boolean {
   return !/^(?:tests|\.\.)?\//.test(path) && locks.length === 0;
 }
 
+/** A table, or a series of seeds in `tests/simulation` itself, is long enough for a job of its own. */
+function isSimulated({ path, locks }: TestFile): boolean {
+  return /^tests\/simulation\/.+\/(?!\w*table_test)\w+\.ts$/.test(path) && locks.length === 0;
+}
+
 function keyOf(file: TestFile): string {
-  return isUnit(file) ? packageOf(file.path) : file.path;
+  if (isUnit(file)) return packageOf(file.path);
+  return isSimulated(file) ? dirname(file.path) : file.path;
 }
 
 /** The recorded or assumed duration of a file. */
@@ -45,14 +55,14 @@ export function listUnmeasured(
   files: readonly TestFile[],
   durations: Readonly<Record<string, number>>,
 ): string[] {
-  return files.map(({ path }) => path).filter((path) =>
-    path.startsWith("tests/") && !(path in durations)
-  );
+  return files.filter((file) => file.path.startsWith("tests/") && !(keyOf(file) in durations))
+    .map(({ path }) => path);
 }
 
 /**
- * Groups the unit tests of each package; all other files stay on their own. `durations` has the
- * CPU seconds that one file took in an earlier run, by {@linkcode Job.key}.
+ * Groups the unit tests of each package, and the simulated tests of each folder; all other files stay
+ * on their own. `durations` has the CPU seconds that one file took in an earlier run, by
+ * {@linkcode Job.key}.
  */
 export function planJobs(
   files: readonly TestFile[],
@@ -60,7 +70,8 @@ export function planJobs(
 ): Job[] {
   const packages = Map.groupBy(files, keyOf);
   const jobs = [...packages].flatMap(([key, members]) => {
-    const count = Math.ceil(members.length / FILES_PER_GROUP);
+    const limit = FILES_PER_GROUP[members.some(isSimulated) ? "simulated" : "unit"];
+    const count = Math.ceil(members.length / limit);
     const end = (index: number): number => Math.round(index * members.length / count);
     return Array.from({ length: count }, (_, index) => {
       const group = members.slice(end(index), end(index + 1));

@@ -22,6 +22,15 @@ Deno.test("planJobs() groups the unit tests of a package evenly, and loses no fi
   deepStrictEqual(jobs.flatMap(({ files }) => files).sort(), [...many, ...others].sort());
 });
 
+Deno.test("planJobs() groups the simulated tests of a folder, but no table or series of seeds", () => {
+  const names = ["cli/a", "cli/b", "rollouts/c", "rollouts/table", "safety", "services"];
+  const files = names.map((name) => file(`tests/simulation/${name}_test.ts`));
+  deepStrictEqual(planJobs(files, {}).map(({ files }) => files.length), [2, 1, 1, 1, 1]);
+  deepStrictEqual(listUnmeasured(files.slice(0, 3), { "tests/simulation/cli": 1 }), [
+    "tests/simulation/rollouts/c_test.ts",
+  ]);
+});
+
 Deno.test("planJobs() starts with the longest job, and counts jobs with one lock as one", () => {
   const files = [file("tests/a"), file("tests/b"), file("tests/c", "x"), file("tests/d", "x")];
   const jobs = planJobs(files, { "tests/a": 10, "tests/b": 50, "tests/c": 20, "tests/d": 20 });
