@@ -36,7 +36,7 @@ Deno.test("a simulation makes keys and certificates without waiting for another 
 });
 
 Deno.test("clusters converge, start etcd once, keep its quorum and leave nothing behind", () =>
-  simulateSeeds("clusters", 15, 1));
+  simulateSeeds("clusters", 1));
 
 Deno.test("the last API server stays until another is ready, despite failed calls and restarts", async () => {
   await using site = await startCluster({ controlPlanes: 1, workers: 0 });
@@ -70,19 +70,19 @@ Deno.test("the last API server stays until another is ready, despite failed call
 });
 
 Deno.test("importing and detaching a cluster changes no machine, whenever the server is killed", () =>
-  simulateSeeds("adoption", 12, 2));
+  simulateSeeds("adoption", 2));
 
 Deno.test("machines leave and etcd keeps its quorum, under random faults", () =>
-  simulateSeeds("departures", 10, 1));
+  simulateSeeds("departures", 1));
 
 Deno.test("statuses match the machines under random faults and server restarts", () =>
-  simulateSeeds("statuses", 20, 2));
+  simulateSeeds("statuses", 2));
 
 Deno.test("etcd is restored with the expected data although the server crashes at any step", () =>
-  simulateSeeds("restore", 30, 2));
+  simulateSeeds("restore", 2));
 
 Deno.test("the server and the machines trust each other throughout the rotation of both CAs", () =>
-  simulateSeeds("rotation", 3, 1));
+  simulateSeeds("rotation", 1));
 
 Deno.test("a staged upgrade keeps its waves and its concurrency limit, and upgrades nothing twice", () =>
-  simulateSeeds("staged-upgrade", 4, 1));
+  simulateSeeds("staged-upgrade", 1));

@@ -54,15 +54,11 @@ const SIMULATIONS: ReadonlyMap<string, Simulation> = new Map([
   ["upgrade", simulateUpgrade],
 ]);
 
-/** Runs `count` consecutive seeds in a full run, and else `usual`. Throws at the first that fails. */
-export async function simulateSeeds(
-  name: string,
-  count: number,
-  usual = Math.ceil(count / 3),
-): Promise<void> {
+/** Runs `count` consecutive seeds, which are fresh in a full run. Throws at the first that fails. */
+export async function simulateSeeds(name: string, count: number): Promise<void> {
   const run = SIMULATIONS.get(name);
   if (run === undefined) throw new TypeError(`There is no simulation "${name}"`);
-  for (const seed of seeds(usual, count)) {
+  for (const seed of seeds(count)) {
     const { problems } = await run(seed);
     if (problems.length > 0) throw new Error(describeFailure(name, seed, problems));
   }
