@@ -122,6 +122,7 @@ export function machineProblemsController(
       const outages = trackOutages(histories.get(id), {
         boot,
         isConnected: LABEL_CONNECTED in (member?.metadata.labels ?? {}),
+        isLive: live !== undefined,
         // The event that announces a reboot can be lost.
         isLeavingBoot: ENDS_BOOT.has(member?.spec.stage) || disruption !== undefined,
       }, clock.nowMs());

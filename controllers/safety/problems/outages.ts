@@ -15,7 +15,10 @@ const QUIET_MS = { least: 10 * MINUTE_MS, most: 30 * MINUTE_MS };
 /** The state of a machine at one moment. */
 export interface MachineSample {
   readonly boot: string;
+  /** Lags behind `boot`, so at first it may still describe the tunnel of the previous boot. */
   readonly isConnected: boolean;
+  /** Talos has answered in this boot, and its session is open. */
+  readonly isLive: boolean;
   /** Talos has announced the end of this boot, or runs no configuration. */
   readonly isLeavingBoot: boolean;
 }
@@ -34,18 +37,17 @@ export function trackOutages(
   now: MachineSample,
   nowMs: number,
 ): Outages {
+  const hasTunnel = now.isConnected && now.isLive;
   if (before === undefined) {
-    return { ...now, hadTunnel: now.isConnected, restartsMs: [], reconnectionsMs: [] };
+    return { ...now, hadTunnel: hasTunnel, restartsMs: [], reconnectionsMs: [] };
   }
   const add = (times: readonly number[], isNew: boolean): readonly number[] =>
     isNew ? [...times.filter((ms) => nowMs - ms < WINDOW_MS), nowMs].slice(-OUTAGES) : times;
   const isNewBoot = now.boot !== before.boot;
   const hasReturned = now.isConnected && !before.isConnected && before.hadTunnel;
   return {
-    boot: now.boot,
-    isConnected: now.isConnected,
-    hadTunnel: now.isConnected || !isNewBoot && before.hadTunnel,
-    isLeavingBoot: now.isLeavingBoot,
+    ...now,
+    hadTunnel: hasTunnel || !isNewBoot && before.hadTunnel,
     restartsMs: add(before.restartsMs, isNewBoot && !before.isLeavingBoot),
     reconnectionsMs: add(before.reconnectionsMs, hasReturned && !isNewBoot),
   };
