@@ -1,29 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Encrypts and decrypts backup files. Every later release must read format 1, which follows.
- *
- * The path of an etcd backup is `CLUSTER_UUID/NAME.snapshot`. `NAME` is 2^64 minus the Unix time in
- * seconds, as 16 hexadecimal digits, so the newest backup sorts first. All integers are big-endian.
- *
- * 1. Magic: the ASCII text `BATUTA-ETCD`, then the format number in one byte.
- * 2. Header: a 4-byte length, then JSON with `cluster`, `uuid`, `createdMs`, `versions` and
- *    `slots`. Each slot contains the file's random key, in base64:
- *    - `slots.cluster`: a nonce and the key, encrypted with the cluster's backup key. The cipher is
- *      AES-256-GCM, with `BATUTA-ETCD` as associated data.
- *    - `slots.age`: an age file that contains the key, encrypted for the recovery keys.
- * 3. Frames: 64 KiB of plaintext each, encrypted with AES-256-GCM. The associated data is the
- *    SHA-256 of the header's JSON. The nonce is the frame number (11 bytes), followed by one byte
- *    that is 1 for the last frame. Only the last frame is shorter, and it may be empty.
- *
- * The plaintext is a 4-byte length, JSON with the keys that encrypt Kubernetes Secrets at rest, and
- * then the etcd snapshot.
- *
- * A backup of the server has the same layout, at `server/ID/NAME.snapshot`, with
- * `"content": "server"` in its header. The key of `slots.cluster` is derived from the state key
- * with HKDF-SHA256, no salt and the info `"batuta server backup"`. In place of the snapshot, it has
- * `ServerBackupPart` messages (`proto/batuta/durability.proto`), each after a 4-byte length. A part
- * that begins with the bytes `00 7a` continues as a Zstandard frame.
+ * Encrypts and decrypts backup files; docs/reference/formats.md describes the layout.
  *
  * Each file has its own random key, so frame numbers (the nonces) start at zero. Each frame
  * authenticates the header, and only the last frame is short, so any change, reordering, truncation

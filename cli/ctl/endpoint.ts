@@ -72,9 +72,6 @@ function findNamed({ endpoint, context }: ServerOptions, sources: string): strin
 /**
  * Selects the server. `OMNI_ENDPOINT` belongs to a service account key; without a key it may be left
  * from `omnictl`, so the current context wins over it.
- *
- * The order is `--endpoint` or `--context`, `BATUTA_ENDPOINT` or `BATUTA_CONTEXT`, `OMNI_ENDPOINT`
- * with a key, the current context, `OMNI_ENDPOINT` without a key, and the default.
  */
 export function selectServer(options: ServerOptions): Selection {
   const named = findNamed(options, "--endpoint and --context");

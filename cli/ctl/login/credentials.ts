@@ -4,10 +4,6 @@
  * The credentials of `batuta ctl`: a token or service account key from the environment, or a saved
  * login.
  *
- * The key is the first of `BATUTA_TOKEN`, `SIDERO_SERVICE_ACCOUNT_KEY`, `OMNI_SERVICE_ACCOUNT_KEY`
- * and the login. The CA is the first of `--ca`, `BATUTA_CA`, the CA saved at login, the CA in the
- * service account key, and the public CAs.
- *
  * @module
  */
 

@@ -8,13 +8,6 @@
  * taken without asking only if it is the only candidate, or the machine shows no earlier use. The
  * disk of an old operating system comes first, also because the firmware boots from it.
  *
- * The default disk of a machine that has:
- * - only disks of no known format: the smallest, without a confirmation;
- * - an old operating system: the smallest disk with a system, after a confirmation;
- * - a wiped disk on which the server saw a system: that disk, without a confirmation;
- * - other disks with data, or unreadable ones: the smallest of no known format, after a confirmation;
- * - only disks with data, such as Ceph or LVM: none, so the user selects one and confirms it.
- *
  * @module
  */
 

@@ -3,10 +3,6 @@
 /**
  * The safety limits of auto-repair: no repair during a wider outage, and one repair at a time.
  *
- * In an outage, half of the control planes or more than half of all machines are not ready, or etcd
- * has an alarm. `repair_facts.ts` skips the machines that are locked, were shut down on purpose,
- * were never ready, or were broken by an unfinished rollout.
- *
  * @module
  */
 

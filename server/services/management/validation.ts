@@ -4,9 +4,6 @@
  * The management API methods that validate a config patch, or data against a JSON Schema, without
  * writing.
  *
- * `ValidateConfig` refuses the documents of a newer Talos. `ValidateJSONSchema` supports neither
- * `format` nor external references.
- *
  * @module
  */
 

@@ -235,7 +235,6 @@ export function lifecycleHandlers(parts: OperationParts): ManagementHandlers {
   const on = (call: CallContext, verb: string, machineId: string) =>
     begin(parts, call, verb, { machine: readId("machine_id", machineId), dryRun: false });
   return {
-    // Streams the steps of the task, not the installer's output.
     maintenanceLifecycle: async function* ({ machineId, operation: kind, version, disk }, call) {
       const isInstall = kind === LifecycleOperation.INSTALL;
       const operation = on(call, isInstall ? "install Talos on" : "upgrade", machineId);
