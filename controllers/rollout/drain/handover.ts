@@ -4,8 +4,6 @@
  * Tells a leader and its successor from two replicas. Both are ready until the former leader's probe
  * has failed, or until Kubernetes has noticed that its node is down.
  *
- * A former leader may stay unready once another replica has taken over as the only ready one.
- *
  * @module
  */
 

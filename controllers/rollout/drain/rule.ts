@@ -9,10 +9,6 @@
  * 3. A replica that does not become ready stops the rollout.
  * 4. Pods that cannot move stay until the node is allowed to go down.
  *
- * A change without a cordon moves stateless replicas first, above all from the canary, in case it
- * breaks the node. Only pods of Deployments move then, and none that has a volume with data or
- * `safe-to-evict: "false"`.
- *
  * @module
  */
 

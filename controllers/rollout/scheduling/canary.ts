@@ -7,8 +7,6 @@
  * A canary counts only while it runs its desired configuration, so a further change needs a new canary.
  * For the same reason, the slots of the other workers are valid for one version of their configuration.
  *
- * Unhealthy machines go first, because the change may be their fix, but they do not count as its test.
- *
  * @module
  */
 
