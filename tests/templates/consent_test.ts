@@ -6,7 +6,6 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ClusterRiskStatus } from "../../resources/risk/risk.ts";
-import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";
 import { buildGoProgram } from "../support/go_program.ts";
 import { batutaCommand } from "../support/program.ts";
@@ -80,12 +79,6 @@ Deno.test("a wipe needs consent", { ignore: reason !== undefined }, async (t) =>
       omnictl.kill();
       await server.end("SIGTERM");
       await server.start();
-      // Waits are not stored, so each controller reports its own again after a start.
-      await within(60_000, "both removals to be reported again", async () => {
-        const held = (await listResources(server.state, ControllerWait))
-          .filter(({ spec }) => spec.code === "DeletionProtected");
-        return workers.every((id) => held.some(({ spec }) => spec.itemId === id));
-      });
       match(await ctl("explain cluster one"), /would wipe 2 machines[^]*rollout approve one-/);
       for (const id of workers) await ctl(`machine wipe ${id} --cancel`);
       await ctl("cluster status one --wait --timeout 1m");

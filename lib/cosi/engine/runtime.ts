@@ -147,7 +147,7 @@ export function startRuntime(options: RuntimeOptions): Runtime {
   );
   return {
     ready,
-    resynced: whenResynced(controllers, postponed, shared),
+    resynced: whenResynced(controllers, publisher, postponed, shared),
     get isResynced() {
       return controllers.every((run) => run.isResynced);
     },
@@ -212,15 +212,18 @@ function postponeResync(
   return promise;
 }
 
-/** The polls that find no backlog take longer than the publisher delays a wait. */
+/** The polls that find no work take longer than the publisher delays a wait. */
 function whenResynced(
   runs: readonly ControllerRun[],
+  publisher: StatusPublisher | undefined,
   started: Promise<void>,
   { timers, signal }: RunShared,
 ): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   signal.addEventListener("abort", () => resolve(), { once: true });
-  const options = { isBusy: () => runs.some((run) => run.hasBacklog), maxMs: FIRST_RESYNC_MS };
+  const isBusy = (): boolean =>
+    runs.some((run) => run.hasBacklog || !run.isResynced) || publisher?.isWriting === true;
+  const options = { isBusy, maxMs: FIRST_RESYNC_MS };
   void started.then(() => signal.aborted || whenStartupEnds(options, timers, resolve));
   return promise;
 }

@@ -86,6 +86,11 @@ export class StatusPublisher {
     return true;
   }
 
+  /** Whether a resource is queued or being written. */
+  get isWriting(): boolean {
+    return !this.#run.isIdle;
+  }
+
   /** Called when the wait of an item starts, changes or ends. */
   onWaitChanged(key: string): void {
     if (this.#dirty.size === 0) this.#shared.timers.after(SETTLE_MS, () => this.#flush());

@@ -5,12 +5,18 @@ import {
   ControllerSpecSchema,
   ControllerWaitSpecSchema,
 } from "../../../proto/gen/batuta/engine_pb.ts";
+import { virtualClock } from "../../base/testing_clock.ts";
 import { defineController } from "../controller.ts";
 import { one } from "../inputs.ts";
 import { type Plan, wait } from "../plan.ts";
 import { defineResource } from "../resource.ts";
+import { createState } from "../state/core.ts";
+import { openMemoryStore } from "../store/memory.ts";
+import type { Store } from "../store/store.ts";
 import { startHarness } from "../testing.ts";
 import { testReason } from "../testing_reason.ts";
+import { createResource } from "../typed.ts";
+import { startRuntime } from "./runtime.ts";
 import type { StatusTypes } from "./status_publisher.ts";
 import { Extra, Source, Target } from "./testing_types.ts";
 
@@ -143,4 +149,39 @@ Deno.test("the engine publishes the inputs and outputs of its controllers", asyn
   deepStrictEqual(spec.inputs.map(({ kind, rule }) => [kind?.type, rule]), [
     ["Extras.test", "sameId"],
   ]);
+});
+
+/** Starts a runtime whose only item waits, and returns the waits that its first reader finds. */
+async function readFirstWaits(slowMs: { gather: number; commit: number }): Promise<number> {
+  const clock = virtualClock();
+  const store = openMemoryStore();
+  const commit: Store["commit"] = (...args) =>
+    clock.sleep(slowMs.commit).then(() => store.commit(...args));
+  const state = createState({ store: { ...store, commit } }, []);
+  await clock.until(createResource(state, Source, "a", { spec: {} }));
+  const controller = defineController({
+    name: "slow.TestController",
+    primary: Source,
+    inputs: {},
+    output: Target,
+    gather: (_source, _reader, { signal }) => clock.sleep(slowMs.gather, signal).then(() => ({})),
+    plan: (): Plan<typeof Target> => wait(testReason("held")),
+  });
+  await using runtime = startRuntime({
+    state,
+    clock,
+    controllers: [controller],
+    shows: TYPES,
+    sliceMs: Infinity,
+  });
+  const found = runtime.resynced.then(() => state.list(TYPES.waits));
+  await runtime.ready;
+  await clock.pass(25_000);
+  return (await found).length;
+}
+
+Deno.test("after a start, a reader waits for slow reconciles and writes, but not for ever", async () => {
+  strictEqual(await readFirstWaits({ gather: 2_000, commit: 0 }), 1);
+  strictEqual(await readFirstWaits({ gather: 0, commit: 2_000 }), 1);
+  strictEqual(await readFirstWaits({ gather: 60_000, commit: 0 }), 0);
 });
