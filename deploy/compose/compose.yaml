@@ -2,7 +2,7 @@
 name: batuta
 services:
   batuta:
-    image: ${BATUTA_IMAGE:-batuta:0.6.0}
+    image: ${BATUTA_IMAGE:-batuta:0.7.0}
     # Load or pull the image yourself: a public image with this short name is not Batuta's.
     pull_policy: never
     restart: unless-stopped

@@ -3,7 +3,7 @@
 /** The version of this build and the location of its source code. @module */
 
 /** The program's semantic version, which the server also reports to clients. */
-export const VERSION = "0.6.0";
+export const VERSION = "0.7.0";
 
 /**
  * The URL of this build's source code, and the default of `api.sourceUrl`. `deno task release
