@@ -21,7 +21,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ inputs.full && 180 || 60 }}
+    timeout-minutes: ${{ inputs.full && 300 || 60 }}
     # The tests install Debian packages and create namespaces, so they need root on Debian.
     container:
       image: node:22-bookworm
