@@ -94,6 +94,7 @@ export function machineSetSlotsController(
           const { lastNumber, changed = [] } = options.facts.current;
           return { ...refusal, lastNumber, changed: [...changed] };
         }
+        if (question.kind === "returned") return;
         assigned.set(id, question);
         markUnavailable(talos, {
           machine: question.machine,
