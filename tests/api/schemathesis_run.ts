@@ -32,7 +32,7 @@ const WORDS = [
   ...["default", "clusters", Cluster.type, MachineSet.type, "machine: {}", "https://a.invalid"],
 ];
 
-/** The timeout ends streams. */
+/** With IDs from replies, the run could revoke its own token or account. The timeout ends streams. */
 const CONFIG = `
 warnings = false
 [generation]
@@ -42,6 +42,8 @@ database = "none"
 values = ${JSON.stringify(WORDS)}
 [generation.dictionaries]
 string = { dictionary = "words", probability = 0.5 }
+[phases.fuzzing.extra-data-sources]
+responses = false
 [parameters]
 "query.timeoutSeconds" = 1
 `;
