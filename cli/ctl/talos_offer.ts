@@ -7,7 +7,8 @@ import { CodedError } from "../../lib/base/errors.ts";
 import type { Resource } from "../../lib/cosi/resource.ts";
 import type { State } from "../../lib/cosi/state/state.ts";
 import { findResource, findResources, putResource, removeResource } from "../../lib/cosi/typed.ts";
-import { isUntestedTalos, talosOf } from "../../resources/talos/compatibility.ts";
+import { talosOf } from "../../resources/talos/compatibility.ts";
+import { isUnknownTalos } from "../../resources/talos/minors.ts";
 import { TalosRelease } from "../../resources/talos/talos_release.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
@@ -44,7 +45,7 @@ export function withdrawTalos(word: string, options: ConnectOptions): Promise<vo
     }
     await removeResource(state, TalosRelease, id);
     const needsOptIn = ({ spec }: Offers[number]) =>
-      spec.imageFactoryUrl !== "" && isUntestedTalos(id);
+      spec.imageFactoryUrl !== "" && isUnknownTalos(id);
     const kept = await waitForOffers(
       state,
       id,

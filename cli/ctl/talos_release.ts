@@ -6,7 +6,7 @@ import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { commandGroup, serverCommand } from "./options.ts";
 
 const HOW_TO_LIST = '"batuta ctl get talosversions" lists the offered versions.';
-const VERSION = "minor version of Talos, such as 1.15";
+const VERSION = "minor version of Talos, such as 1.16";
 
 /** The command `talos-release`. */
 export function talosReleaseCommand(): CommandUnknownOpts {

@@ -4,24 +4,14 @@
  * Version compatibility: which Kubernetes versions each Talos version supports, and which upgrade
  * paths are valid.
  *
- * Since Talos 1.10, each release has moved these limits by one minor version. Later releases are
- * assumed to do the same.
- *
  * @module
  */
 
 import type { Resource } from "../../lib/cosi/resource.ts";
 import { isOlderRelease, parseRelease, talosMinor } from "../../lib/lang/version.ts";
 import { ANNOTATION_TALOS_VERSION } from "../labels.ts";
+import { findTalosMinor, TALOS_MINORS } from "./minors.ts";
 import type { OfferedTalosVersion } from "./talos_version.ts";
-
-/** The newest minor version of Talos that this release of Batuta was tested with. */
-export const LAST_TESTED_MINOR = 14;
-
-/** Whether a Talos version has a later minor version than any that was tested. */
-export function isUntestedTalos(talos: string): boolean {
-  return talosMinor(talos) > LAST_TESTED_MINOR;
-}
 
 /** The version of Talos inside an offered image. */
 export function talosOf({ metadata }: Resource<typeof OfferedTalosVersion>): string {
@@ -29,23 +19,25 @@ export function talosOf({ metadata }: Resource<typeof OfferedTalosVersion>): str
 }
 
 /**
- * Why the installer of Talos `to` refuses a machine that runs `from`; `undefined` if it accepts.
+ * Why the installer of Talos `to` refuses a machine that runs `from`; `undefined` if it accepts, or
+ * if its range is unknown and the step is to an adjacent minor version.
  */
 export function whyNoTalosStep(from: string, to: string): string | undefined {
   const [host, target] = [talosMinor(from), talosMinor(to)];
   if (host < 0 || target < 0) return undefined;
-  const [oldest, newest] = [target === 9 ? 8 : target - 2, target + 1];
+  const known = findTalosMinor(to)?.replaces;
+  const [oldest, newest] = known ?? [target - 1, target + 1];
   if (host >= oldest && host <= newest) return undefined;
-  return `Talos ${to} can replace only Talos 1.${oldest} to 1.${newest}, not ${from}: go to 1.${
-    host + Math.sign(target - host)
-  } first`;
+  const advice = `go to 1.${host + Math.sign(target - host)} first`;
+  return known === undefined
+    ? `This Batuta does not know whether Talos ${to} can replace ${from}: ${advice}`
+    : `Talos ${to} can replace only Talos 1.${oldest} to 1.${newest}, not ${from}: ${advice}`;
 }
 
-/** The etcd minor version that a Talos version ships; `undefined` for a Talos newer than this table. */
+/** The etcd minor version that a Talos version ships; `undefined` for an unknown Talos. */
 function etcdOfTalos(talos: string): string | undefined {
   const minor = talosMinor(talos);
-  if (minor < 0 || minor > 14) return undefined;
-  return minor <= 10 ? "3.5" : minor <= 13 ? "3.6" : "3.7";
+  return TALOS_MINORS.find((known) => minor >= 0 && known.minor >= minor)?.etcd;
 }
 
 /** Whether two Talos versions may ship different etcd minor versions. */
@@ -61,13 +53,21 @@ export function etcdDowngradeFor(from: string, to: string): string | undefined {
   return talosMinor(to) < talosMinor(from) && changesEtcd(from, to) ? etcdOfTalos(to) : undefined;
 }
 
-/** Why a Talos version does not support a Kubernetes version; `undefined` if it does. */
+/**
+ * Why the server does not run a Kubernetes version on a Talos version; `undefined` if it does. For
+ * an unknown Talos, it allows the nearest known range, moved by one for each minor version.
+ */
 export function whyNoKubernetesOn(talos: string, kubernetes: string): string | undefined {
   const [minor, wanted] = [talosMinor(talos), parseRelease(kubernetes)];
-  if (minor < 0 || wanted === undefined) return undefined;
-  const [oldest, newest] = [minor + 18, minor + 23];
+  const nearest = TALOS_MINORS.findLast((known) => known.minor <= minor) ?? TALOS_MINORS[0];
+  if (minor < 0 || wanted === undefined || nearest === undefined) return undefined;
+  const distance = minor - nearest.minor;
+  const [oldest, newest] = [nearest.kubernetes[0] + distance, nearest.kubernetes[1] + distance];
   if (wanted.major === 1 && wanted.minor >= oldest && wanted.minor <= newest) return undefined;
-  return `Talos ${talos} supports Kubernetes 1.${oldest} to 1.${newest}, not ${kubernetes}`;
+  const range = `1.${oldest} to 1.${newest}, not ${kubernetes}`;
+  return distance === 0
+    ? `Talos ${talos} supports Kubernetes ${range}`
+    : `This Batuta does not know which Kubernetes Talos ${talos} supports, and allows only ${range}`;
 }
 
 /** Why Kubernetes cannot change between two versions; `undefined` if it can. */

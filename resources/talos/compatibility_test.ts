@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { whyNoKubernetesOn, whyNoKubernetesStep, whyNoTalosStep } from "./compatibility.ts";
 
 const MINORS = Array.from({ length: 45 }, (_, minor) => minor);
@@ -11,7 +11,7 @@ function rangeOf(whyNot: (version: string) => string | undefined): string {
 }
 
 Deno.test("each Talos version has the documented upgrade paths and Kubernetes versions", () => {
-  const rows = ["1.9.6", "1.10.0", "v1.12.11", "1.14.0-rc.1", "1.15.0"].map((talos) => [
+  const rows = ["1.9.6", "1.10.0", "v1.12.11", "1.14.0-rc.1", "1.15.0", "1.16.0"].map((talos) => [
     rangeOf((host) => whyNoTalosStep(host, talos)),
     rangeOf((kubernetes) => whyNoKubernetesOn(talos, kubernetes)),
   ]);
@@ -21,7 +21,13 @@ Deno.test("each Talos version has the documented upgrade paths and Kubernetes ve
     ["10-13", "30-35"],
     ["12-15", "32-37"],
     ["13-16", "33-38"],
+    ["15-17", "34-39"],
   ]);
+});
+
+Deno.test("a refusal states no range of an unknown Talos as a fact", () => {
+  match(whyNoTalosStep("1.14.9", "1.16.0") ?? "", /does not know whether .* go to 1.15 first/);
+  match(whyNoKubernetesOn("1.16.0", "1.33.0") ?? "", /does not know which Kubernetes/);
 });
 
 Deno.test("whyNoKubernetesStep() allows any patch of the same minor and of the next", () => {

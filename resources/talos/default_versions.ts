@@ -6,7 +6,8 @@ import { CodedError } from "../../lib/base/errors.ts";
 import { compareVersions } from "../../lib/lang/version.ts";
 import type { Resource } from "../../lib/cosi/resource.ts";
 import { canInstall } from "../machine/can_install.ts";
-import { isUntestedTalos, talosOf } from "./compatibility.ts";
+import { talosOf } from "./compatibility.ts";
+import { isUnknownTalos } from "./minors.ts";
 import type { OfferedTalosVersion } from "./talos_version.ts";
 
 /** Sorts versions. Pre-releases come last, so one is chosen only if there is nothing else. */
@@ -32,7 +33,7 @@ export function defaultTalosVersion(
     able: countIf((version) => canInstall(version, talosOf(offer))),
     same: countIf((version) => version === talosOf(offer)),
     current: Number(!offer.spec.deprecated),
-    tested: Number(!isUntestedTalos(talosOf(offer))),
+    tested: Number(!isUnknownTalos(talosOf(offer))),
   }]));
   const by = (key: "able" | "same" | "current" | "tested", a: string, b: string): number =>
     (scores.get(b)?.[key] ?? 0) - (scores.get(a)?.[key] ?? 0);

@@ -7,7 +7,7 @@ import { talosMinor } from "../../lib/lang/version.ts";
 import { TalosReleaseSpecSchema } from "../../proto/gen/batuta/release_pb.ts";
 import { writableFor } from "../access.ts";
 import { OF_SERVER } from "../permissions.ts";
-import { LAST_TESTED_MINOR } from "./compatibility.ts";
+import { LAST_KNOWN_MINOR } from "./minors.ts";
 import { sh } from "../../lib/base/shell.ts";
 
 /** Offers the image factory's releases of an untested minor version of Talos, which is the ID. */
@@ -21,11 +21,11 @@ export const TalosRelease = defineResource({
 });
 
 /** The only minor version that an Admin can opt into. */
-export const NEXT_TALOS = `1.${LAST_TESTED_MINOR + 1}`;
+export const NEXT_TALOS = `1.${LAST_KNOWN_MINOR + 1}`;
 
 /** Whether a version belongs to {@linkcode NEXT_TALOS}. */
 export function isNextTalos(talos: string): boolean {
-  return talosMinor(talos) === LAST_TESTED_MINOR + 1;
+  return talosMinor(talos) === LAST_KNOWN_MINOR + 1;
 }
 
 /** Ends a message about a version that is not offered; empty if no opt-in would help. */

@@ -6,12 +6,12 @@ import { listedNames } from "../../lib/base/words.ts";
 import { compareVersions } from "../../lib/lang/version.ts";
 import { SCHEMA_VERSION } from "../../talos/config/schema/schema.ts";
 import { isNewerThanSchema } from "../../talos/config/schema/unknown_document.ts";
-import { isUntestedTalos } from "../../resources/talos/compatibility.ts";
+import { isUnknownTalos } from "../../resources/talos/minors.ts";
 import { adviseOnTalosOffer, isNextTalos } from "../../resources/talos/talos_release.ts";
 
 /** The notice of a Talos version; `undefined` if the server knows all its fields. */
 export function describeNewerRelease(talos: string): string | undefined {
-  if (isUntestedTalos(talos)) {
+  if (isUnknownTalos(talos)) {
     return `Talos ${talos} is untested: this Batuta was tested up to Talos ${SCHEMA_VERSION}`;
   }
   return isNewerThanSchema(talos)

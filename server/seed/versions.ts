@@ -26,11 +26,8 @@ import {
 import { KubernetesVersion } from "../../resources/kubernetes/upgrade.ts";
 import { ANNOTATION_TALOS_VERSION } from "../../resources/labels.ts";
 import { Quirks } from "../../resources/media/media.ts";
-import {
-  isUntestedTalos,
-  talosOf,
-  whyNoKubernetesOn,
-} from "../../resources/talos/compatibility.ts";
+import { talosOf, whyNoKubernetesOn } from "../../resources/talos/compatibility.ts";
+import { FIRST_KNOWN_MINOR, isUnknownTalos } from "../../resources/talos/minors.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { type ReleaseSettings, releaseSourceOf } from "../config/kubernetes_releases_section.ts";
 import type { Config, OfferedVersion } from "../config/parse_config.ts";
@@ -42,8 +39,6 @@ export type Offers =
   & Pick<Config, "talosVersions" | "imageFactory" | "factoryUrls" | "distribution">
   & ReleaseSettings;
 
-/** The first Talos minor version for which the server can generate and validate configurations. */
-const FIRST_MINOR = 9;
 /** A final release of ALT Orchestra. */
 const ALT_RELEASE = /^[1-9]\d\.\d{1,3}(?:\.\d{1,3})?$/;
 const MAX_RELEASES = 500;
@@ -91,7 +86,7 @@ async function writeVersions(
   );
   const fetched = offersOf(await selectAllowed(state, listed), config);
   const isWithheld = ({ version, talos }: Release): boolean =>
-    isUntestedTalos(talos) && !fetched.some((offer) => offer.version === version);
+    isUnknownTalos(talos) && !fetched.some((offer) => offer.version === version);
   const offered = [...config.talosVersions, ...fetched];
   const newest = offered.toSorted((a, b) => compareVersions(a.talos, b.talos)).at(-1);
   const withheld = config.imageFactory.kubernetesVersions.length === 0
@@ -200,13 +195,13 @@ function finalReleasesOf(
 /** The tested releases, and those of the next minor version if an Admin has opted into it. */
 async function selectAllowed(state: State, listed: readonly Release[]): Promise<Release[]> {
   const offersNext = await findResource(state, TalosRelease, NEXT_TALOS) !== undefined;
-  return listed.filter(({ talos }) => isNextTalos(talos) ? offersNext : !isUntestedTalos(talos));
+  return listed.filter(({ talos }) => isNextTalos(talos) ? offersNext : !isUnknownTalos(talos));
 }
 
 /** Selects the releases to offer. */
 function offersOf(releases: readonly Release[], config: Offers): OfferedVersion[] {
   return releases
-    .filter(({ talos }) => talosMinor(talos) >= FIRST_MINOR)
+    .filter(({ talos }) => talosMinor(talos) >= FIRST_KNOWN_MINOR)
     .map(({ version, talos }) => ({
       version,
       talos,

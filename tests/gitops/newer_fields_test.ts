@@ -18,11 +18,11 @@ import { CLUSTER, createCluster } from "../support/emulated_cluster.ts";
 import { assertShown } from "../support/manual_output.ts";
 import { startPipeline } from "./site.ts";
 
-const TALOS = "1.14.99";
+const TALOS = "1.15.99";
 
 Deno.test("a newer Talos needs no newer server", async (t) => {
   await using cleanup = new AsyncDisposableStack();
-  const { url } = cleanup.use(await startImageFactory({ versions: [`v${TALOS}`, "v1.15.0"] }));
+  const { url } = cleanup.use(await startImageFactory({ versions: [`v${TALOS}`, "v1.16.0"] }));
   const site = await startPipeline(cleanup, {
     talosVersions: [{ version: TALOS, kubernetes: ["1.34.1"] }],
     imageFactory: { baseUrl: url, pxeBaseUrl: url, kubernetesVersions: ["1.34.1"] },
@@ -55,15 +55,15 @@ Deno.test("a newer Talos needs no newer server", async (t) => {
   await t.step(
     "the plan of the next minor version needs an Admin's opt-in, and warns",
     async () => {
-      const upgrade = `cluster upgrade ${CLUSTER} --talos 1.15 --dry-run`;
-      match(await ctl(upgrade), /batuta ctl talos-release offer 1\.15/);
+      const upgrade = `cluster upgrade ${CLUSTER} --talos 1.16 --dry-run`;
+      match(await ctl(upgrade), /batuta ctl talos-release offer 1\.16/);
       const operator = await site.server.as("operator", "Operator");
-      await rejects(putResource(operator.state, TalosRelease, { id: "1.15", spec: {} }), /Admin/);
-      match(await ctl("talos-release offer 1.16"), /must be the next minor version/);
-      const offer = await ctl("talos-release offer v1.15");
+      await rejects(putResource(operator.state, TalosRelease, { id: "1.16", spec: {} }), /Admin/);
+      match(await ctl("talos-release offer 1.17"), /must be the next minor version/);
+      const offer = await ctl("talos-release offer v1.16");
       assertShown("docs/clusters/upgrade.md", "is offered", offer);
-      match(await ctl(upgrade), /Talos 1\.15\.0 is untested/);
-      match(await ctl("talos-release withdraw 1.15"), /is withdrawn\n/);
+      match(await ctl(upgrade), /Talos 1\.16\.0 is untested/);
+      match(await ctl("talos-release withdraw 1.16"), /is withdrawn\n/);
     },
   );
 

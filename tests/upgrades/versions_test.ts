@@ -83,11 +83,11 @@ Deno.test("the version list and the doctor name the releases that are newer than
   }));
   const notices = () =>
     listResources(state, OfferedTalosVersion).map(({ spec }) => `${spec.version} ${spec.notice}`);
-  await seedTalosVersions(state, config, ["1.14.0", "1.14.99", "1.99.0", "1.99.1-rc.1"]);
+  await seedTalosVersions(state, config, ["1.14.0", "1.15.99", "1.99.0", "1.99.1-rc.1"]);
   // A start does not ask the factory.
   await seedTalosVersions(state, config);
-  match(notices().join("\n"), /^1\.14\.0 \n1\.14\.99 Batuta may be too old .*factory's 1\.99\.0$/);
-  await putResource(state, Cluster, { id: "a", spec: { talosVersion: "1.14.99" } });
+  match(notices().join("\n"), /^1\.14\.0 \n1\.15\.99 Batuta may be too old .*factory's 1\.99\.0$/);
+  await putResource(state, Cluster, { id: "a", spec: { talosVersion: "1.15.99" } });
   await putResource(state, Cluster, { id: "b", spec: { talosVersion: "1.14.0" } });
   deepStrictEqual(checkTalosSupport({ state }).map(({ cluster }) => cluster), ["", "a"]);
   await seedTalosVersions(state, config, ["1.14.0"]);
@@ -106,16 +106,16 @@ Deno.test("an opt-in offers only the next minor version, which does not become t
     imageFactory: { kubernetesVersions: ["1.36.0"] },
   }));
   const offers = () => listResources(state, OfferedTalosVersion);
-  await seedTalosVersions(state, config, ["1.14.7", "1.15.0", "1.15.1-rc.1", "1.16.0"]);
+  await seedTalosVersions(state, config, ["1.15.7", "1.16.0", "1.16.1-rc.1", "1.17.0"]);
   // The second round shows that a withdrawal does not forget the factory's releases.
   for (let round = 0; round < 2; round++) {
-    deepStrictEqual(offers().map(({ spec }) => spec.version), ["1.14.7"]);
-    match(offers()[0]?.spec.notice ?? "", /talos-release offer 1\.15/);
-    await putResource(state, TalosRelease, { id: "1.15", spec: {} });
+    deepStrictEqual(offers().map(({ spec }) => spec.version), ["1.15.7"]);
+    match(offers()[0]?.spec.notice ?? "", /talos-release offer 1\.16/);
+    await putResource(state, TalosRelease, { id: "1.16", spec: {} });
     await seedTalosVersions(state, config);
-    deepStrictEqual(offers().map(({ spec }) => spec.version), ["1.14.7", "1.15.0"]);
-    deepStrictEqual(defaultTalosVersion(offers(), []), "1.14.7");
-    await removeResource(state, TalosRelease, "1.15");
+    deepStrictEqual(offers().map(({ spec }) => spec.version), ["1.15.7", "1.16.0"]);
+    deepStrictEqual(defaultTalosVersion(offers(), []), "1.15.7");
+    await removeResource(state, TalosRelease, "1.16");
     await seedTalosVersions(state, config);
   }
 });

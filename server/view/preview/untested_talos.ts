@@ -4,7 +4,8 @@
 
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { isUntestedTalos, talosOf } from "../../../resources/talos/compatibility.ts";
+import { talosOf } from "../../../resources/talos/compatibility.ts";
+import { isUnknownTalos } from "../../../resources/talos/minors.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { describeNewerRelease } from "../../seed/version_notices.ts";
 import { changesToTypes, type Effect, type PreviewContext } from "./context.ts";
@@ -16,7 +17,7 @@ export function predictUntestedTalos(context: PreviewContext): Effect[] {
     const [from, to = ""] = [before, after]
       .map((state) => peekResource(state, Cluster, ref.id)?.spec.talosVersion);
     const offer = from === to ? undefined : peekResource(after, OfferedTalosVersion, to);
-    if (offer === undefined || !isUntestedTalos(talosOf(offer))) return [];
+    if (offer === undefined || !isUnknownTalos(talosOf(offer))) return [];
     const advice = "Read its release notes, and try it on a test cluster first.";
     return { ref, text: `${describeNewerRelease(talosOf(offer))}. ${advice}` };
   });

@@ -37,7 +37,8 @@ import { formatList } from "../../core/text/format.ts";
 import { ImageLink } from "./image_link.tsx";
 import { useJoinChoice } from "./join_text.tsx";
 import type { TokenStatus } from "./token_plans.ts";
-import { isUntestedTalos, talosOf } from "../../../resources/talos/compatibility.ts";
+import { talosOf } from "../../../resources/talos/compatibility.ts";
+import { isUnknownTalos } from "../../../resources/talos/minors.ts";
 
 /** A platform or a single-board computer, with its supported image formats and architectures. */
 interface Target {
@@ -130,7 +131,7 @@ export function BootMedia(
     "talos",
     // The first one is the default, so untested versions come last.
     versions.toSorted((a, b) =>
-      Number(isUntestedTalos(talosOf(a))) - Number(isUntestedTalos(talosOf(b))) ||
+      Number(isUnknownTalos(talosOf(a))) - Number(isUnknownTalos(talosOf(b))) ||
       compareVersions(b.metadata.id, a.metadata.id)
     ).map(({ metadata }) => metadata.id),
   );

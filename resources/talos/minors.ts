@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * What Batuta knows about each minor version of Talos, from the source of its releases. Nothing is
+ * known about a later one.
+ *
+ * @module
+ */
+
+import { talosMinor } from "../../lib/lang/version.ts";
+
+/** The oldest and the newest minor number of a range, both included. */
+export type MinorRange = readonly [oldest: number, newest: number];
+
+/** The facts about one minor version of Talos. */
+export interface TalosMinor {
+  readonly minor: number;
+  /** The last release whose source was read. */
+  readonly lastRead: string;
+  /** The minor version of the etcd that it ships. */
+  readonly etcd: string;
+  /** The Kubernetes versions that it supports. */
+  readonly kubernetes: MinorRange;
+  /** The Talos versions that its installer can replace. */
+  readonly replaces: MinorRange;
+}
+
+/** Every minor version that the server supports, oldest first. */
+export const TALOS_MINORS: readonly TalosMinor[] = [
+  { minor: 9, lastRead: "1.9.6", etcd: "3.5", kubernetes: [27, 32], replaces: [8, 10] },
+  { minor: 10, lastRead: "1.10.9", etcd: "3.5", kubernetes: [28, 33], replaces: [8, 11] },
+  { minor: 11, lastRead: "1.11.6", etcd: "3.6", kubernetes: [29, 34], replaces: [9, 12] },
+  { minor: 12, lastRead: "1.12.11", etcd: "3.6", kubernetes: [30, 35], replaces: [10, 13] },
+  { minor: 13, lastRead: "1.13.10", etcd: "3.6", kubernetes: [31, 36], replaces: [11, 14] },
+  { minor: 14, lastRead: "1.14.9", etcd: "3.7", kubernetes: [32, 37], replaces: [12, 15] },
+  { minor: 15, lastRead: "1.15.0", etcd: "3.7", kubernetes: [33, 38], replaces: [13, 16] },
+];
+
+/** The number of the oldest minor version that the server supports. */
+export const FIRST_KNOWN_MINOR: number = Math.min(...TALOS_MINORS.map(({ minor }) => minor));
+
+/** The number of the newest minor version whose source was read. */
+export const LAST_KNOWN_MINOR: number = Math.max(...TALOS_MINORS.map(({ minor }) => minor));
+
+/** The facts about a version such as `v1.14.1`; `undefined` if the table does not have its minor. */
+export function findTalosMinor(talos: string): TalosMinor | undefined {
+  const wanted = talosMinor(talos);
+  return TALOS_MINORS.find(({ minor }) => minor === wanted);
+}
+
+/** Whether a version such as `v1.16.0` is later than every minor version whose source was read. */
+export function isUnknownTalos(talos: string): boolean {
+  return talosMinor(talos) > LAST_KNOWN_MINOR;
+}
