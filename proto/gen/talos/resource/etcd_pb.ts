@@ -12,13 +12,15 @@ import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
 import type { NetIP } from "../common_pb.ts";
 import { file_talos_common } from "../common_pb.ts";
+import type { EtcdMembershipPhase } from "./enums_pb.ts";
+import { file_talos_resource_enums } from "./enums_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file talos/resource/etcd.proto.
  */
 export const file_talos_resource_etcd: GenFile = /*@__PURE__*/
-  fileDesc("Chl0YWxvcy9yZXNvdXJjZS9ldGNkLnByb3RvEh90YWxvcy5yZXNvdXJjZS5kZWZpbml0aW9ucy5ldGNkIhsKCUFyZ1ZhbHVlcxIOCgZ2YWx1ZXMYASADKAkiywIKCkNvbmZpZ1NwZWMSHwoXYWR2ZXJ0aXNlX3ZhbGlkX3N1Ym5ldHMYASADKAkSIQoZYWR2ZXJ0aXNlX2V4Y2x1ZGVfc3VibmV0cxgCIAMoCRINCgVpbWFnZRgDIAEoCRIcChRsaXN0ZW5fdmFsaWRfc3VibmV0cxgFIAMoCRIeChZsaXN0ZW5fZXhjbHVkZV9zdWJuZXRzGAYgAygJEk4KCmV4dHJhX2FyZ3MYByADKAsyOi50YWxvcy5yZXNvdXJjZS5kZWZpbml0aW9ucy5ldGNkLkNvbmZpZ1NwZWMuRXh0cmFBcmdzRW50cnkaXAoORXh0cmFBcmdzRW50cnkSCwoDa2V5GAEgASgJEjkKBXZhbHVlGAIgASgLMioudGFsb3MucmVzb3VyY2UuZGVmaW5pdGlvbnMuZXRjZC5BcmdWYWx1ZXM6AjgBIh8KCk1lbWJlclNwZWMSEQoJbWVtYmVyX2lkGAEgASgJIi8KDVBLSVN0YXR1c1NwZWMSDQoFcmVhZHkYASABKAgSDwoHdmVyc2lvbhgCIAEoCSLeAgoIU3BlY1NwZWMSDAoEbmFtZRgBIAEoCRIrChRhZHZlcnRpc2VkX2FkZHJlc3NlcxgCIAMoCzINLmNvbW1vbi5OZXRJUBINCgVpbWFnZRgDIAEoCRIsChVsaXN0ZW5fcGVlcl9hZGRyZXNzZXMYBSADKAsyDS5jb21tb24uTmV0SVASLgoXbGlzdGVuX2NsaWVudF9hZGRyZXNzZXMYBiADKAsyDS5jb21tb24uTmV0SVASTAoKZXh0cmFfYXJncxgHIAMoCzI4LnRhbG9zLnJlc291cmNlLmRlZmluaXRpb25zLmV0Y2QuU3BlY1NwZWMuRXh0cmFBcmdzRW50cnkaXAoORXh0cmFBcmdzRW50cnkSCwoDa2V5GAEgASgJEjkKBXZhbHVlGAIgASgLMioudGFsb3MucmVzb3VyY2UuZGVmaW5pdGlvbnMuZXRjZC5BcmdWYWx1ZXM6AjgBYgZwcm90bzM", [file_talos_common]);
+  fileDesc("Chl0YWxvcy9yZXNvdXJjZS9ldGNkLnByb3RvEh90YWxvcy5yZXNvdXJjZS5kZWZpbml0aW9ucy5ldGNkIhsKCUFyZ1ZhbHVlcxIOCgZ2YWx1ZXMYASADKAkiywIKCkNvbmZpZ1NwZWMSHwoXYWR2ZXJ0aXNlX3ZhbGlkX3N1Ym5ldHMYASADKAkSIQoZYWR2ZXJ0aXNlX2V4Y2x1ZGVfc3VibmV0cxgCIAMoCRINCgVpbWFnZRgDIAEoCRIcChRsaXN0ZW5fdmFsaWRfc3VibmV0cxgFIAMoCRIeChZsaXN0ZW5fZXhjbHVkZV9zdWJuZXRzGAYgAygJEk4KCmV4dHJhX2FyZ3MYByADKAsyOi50YWxvcy5yZXNvdXJjZS5kZWZpbml0aW9ucy5ldGNkLkNvbmZpZ1NwZWMuRXh0cmFBcmdzRW50cnkaXAoORXh0cmFBcmdzRW50cnkSCwoDa2V5GAEgASgJEjkKBXZhbHVlGAIgASgLMioudGFsb3MucmVzb3VyY2UuZGVmaW5pdGlvbnMuZXRjZC5BcmdWYWx1ZXM6AjgBIh8KCk1lbWJlclNwZWMSEQoJbWVtYmVyX2lkGAEgASgJIn4KFE1lbWJlcnNoaXBTdGF0dXNTcGVjEkQKBXBoYXNlGAEgASgOMjUudGFsb3MucmVzb3VyY2UuZGVmaW5pdGlvbnMuZW51bXMuRXRjZE1lbWJlcnNoaXBQaGFzZRIRCgltZW1iZXJfaWQYAiABKAkSDQoFZXJyb3IYAyABKAkiZwoNUEtJU3RhdHVzU3BlYxINCgVyZWFkeRgBIAEoCBIPCgd2ZXJzaW9uGAIgASgJEhYKDmNhX2ZpbmdlcnByaW50GAMgASgJEh4KFmlzc3VpbmdfY2FfZmluZ2VycHJpbnQYBCABKAkiYwoPU2VydmljZVNwZWNTcGVjEg0KBWltYWdlGAEgASgJEgwKBGFyZ3MYAiADKAkSGwoTYWR2ZXJ0aXNlX292ZXJyaWRlcxgDIAMoCRIWCg5jYV9maW5nZXJwcmludBgEIAEoCSLeAgoIU3BlY1NwZWMSDAoEbmFtZRgBIAEoCRIrChRhZHZlcnRpc2VkX2FkZHJlc3NlcxgCIAMoCzINLmNvbW1vbi5OZXRJUBINCgVpbWFnZRgDIAEoCRIsChVsaXN0ZW5fcGVlcl9hZGRyZXNzZXMYBSADKAsyDS5jb21tb24uTmV0SVASLgoXbGlzdGVuX2NsaWVudF9hZGRyZXNzZXMYBiADKAsyDS5jb21tb24uTmV0SVASTAoKZXh0cmFfYXJncxgHIAMoCzI4LnRhbG9zLnJlc291cmNlLmRlZmluaXRpb25zLmV0Y2QuU3BlY1NwZWMuRXh0cmFBcmdzRW50cnkaXAoORXh0cmFBcmdzRW50cnkSCwoDa2V5GAEgASgJEjkKBXZhbHVlGAIgASgLMioudGFsb3MucmVzb3VyY2UuZGVmaW5pdGlvbnMuZXRjZC5BcmdWYWx1ZXM6AjgBYgZwcm90bzM", [file_talos_common, file_talos_resource_enums]);
 
 /**
  * @generated from message talos.resource.definitions.etcd.ArgValues
@@ -97,6 +99,33 @@ export const MemberSpecSchema: GenMessage<MemberSpec> = /*@__PURE__*/
   messageDesc(file_talos_resource_etcd, 2);
 
 /**
+ * @generated from message talos.resource.definitions.etcd.MembershipStatusSpec
+ */
+export type MembershipStatusSpec = Message<"talos.resource.definitions.etcd.MembershipStatusSpec"> & {
+  /**
+   * @generated from field: talos.resource.definitions.enums.EtcdMembershipPhase phase = 1;
+   */
+  phase: EtcdMembershipPhase;
+
+  /**
+   * @generated from field: string member_id = 2;
+   */
+  memberId: string;
+
+  /**
+   * @generated from field: string error = 3;
+   */
+  error: string;
+};
+
+/**
+ * Describes the message talos.resource.definitions.etcd.MembershipStatusSpec.
+ * Use `create(MembershipStatusSpecSchema)` to create a new message.
+ */
+export const MembershipStatusSpecSchema: GenMessage<MembershipStatusSpec> = /*@__PURE__*/
+  messageDesc(file_talos_resource_etcd, 3);
+
+/**
  * @generated from message talos.resource.definitions.etcd.PKIStatusSpec
  */
 export type PKIStatusSpec = Message<"talos.resource.definitions.etcd.PKIStatusSpec"> & {
@@ -109,6 +138,16 @@ export type PKIStatusSpec = Message<"talos.resource.definitions.etcd.PKIStatusSp
    * @generated from field: string version = 2;
    */
   version: string;
+
+  /**
+   * @generated from field: string ca_fingerprint = 3;
+   */
+  caFingerprint: string;
+
+  /**
+   * @generated from field: string issuing_ca_fingerprint = 4;
+   */
+  issuingCaFingerprint: string;
 };
 
 /**
@@ -116,7 +155,39 @@ export type PKIStatusSpec = Message<"talos.resource.definitions.etcd.PKIStatusSp
  * Use `create(PKIStatusSpecSchema)` to create a new message.
  */
 export const PKIStatusSpecSchema: GenMessage<PKIStatusSpec> = /*@__PURE__*/
-  messageDesc(file_talos_resource_etcd, 3);
+  messageDesc(file_talos_resource_etcd, 4);
+
+/**
+ * @generated from message talos.resource.definitions.etcd.ServiceSpecSpec
+ */
+export type ServiceSpecSpec = Message<"talos.resource.definitions.etcd.ServiceSpecSpec"> & {
+  /**
+   * @generated from field: string image = 1;
+   */
+  image: string;
+
+  /**
+   * @generated from field: repeated string args = 2;
+   */
+  args: string[];
+
+  /**
+   * @generated from field: repeated string advertise_overrides = 3;
+   */
+  advertiseOverrides: string[];
+
+  /**
+   * @generated from field: string ca_fingerprint = 4;
+   */
+  caFingerprint: string;
+};
+
+/**
+ * Describes the message talos.resource.definitions.etcd.ServiceSpecSpec.
+ * Use `create(ServiceSpecSpecSchema)` to create a new message.
+ */
+export const ServiceSpecSpecSchema: GenMessage<ServiceSpecSpec> = /*@__PURE__*/
+  messageDesc(file_talos_resource_etcd, 5);
 
 /**
  * @generated from message talos.resource.definitions.etcd.SpecSpec
@@ -158,5 +229,5 @@ export type SpecSpec = Message<"talos.resource.definitions.etcd.SpecSpec"> & {
  * Use `create(SpecSpecSchema)` to create a new message.
  */
 export const SpecSpecSchema: GenMessage<SpecSpec> = /*@__PURE__*/
-  messageDesc(file_talos_resource_etcd, 4);
+  messageDesc(file_talos_resource_etcd, 6);
 
