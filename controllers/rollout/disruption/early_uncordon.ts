@@ -112,17 +112,16 @@ export async function awaitsOnlyWorkloads(
 
 /** Adds the early uncordon to the move of a machine whose operations have taken it down. */
 export function withEarlyUncordon({ record, cordonUse, nowMs }: Situation, move: Move): Move {
-  if (record.step !== Step.READY || move.call !== undefined || move.changes !== undefined) {
-    return move;
-  }
-  if (cordonUse === undefined) return { ...move, changes: { servingSince: undefined } };
+  if (record.step !== Step.READY || move.call !== undefined) return move;
+  const changing = (changes: Move["changes"]): Move => ({
+    ...move,
+    changes: { ...move.changes, ...changes },
+  });
+  if (cordonUse === undefined) return changing({ servingSince: undefined });
   // The decision is stored before the call, so that no final check relies on the cordon meanwhile.
   if (record.isUncordonedEarly) return { ...move, call: "uncordon", retryAfterMs: CALL_RETRY_MS };
-  return cordonUse === "harmful"
-    ? { ...move, changes: { isUncordonedEarly: true }, retryAfterMs: 0 }
-    : {
-      retryAfterMs: CALL_RETRY_MS,
-      ...move,
-      changes: { servingSince: record.servingSince ?? timestampFromMs(nowMs) },
-    };
+  return cordonUse === "harmful" ? { ...changing({ isUncordonedEarly: true }), retryAfterMs: 0 } : {
+    retryAfterMs: CALL_RETRY_MS,
+    ...changing({ servingSince: record.servingSince ?? timestampFromMs(nowMs) }),
+  };
 }

@@ -3,7 +3,11 @@
 /** The columns of the table in which the clients of the applications judge. @module */
 
 import { type ApplicationName, REPLICATED } from "../../support/applications/manifests.ts";
-import { deployApplications, type SimulatedApplications } from "../applications/deployment.ts";
+import {
+  addWorkloads,
+  deployApplications,
+  type SimulatedApplications,
+} from "../applications/deployment.ts";
 import { type Cell, NEXT_MS, STOPPED_MS } from "./cell.ts";
 import { MINUTE_MS } from "../world/site.ts";
 
@@ -80,6 +84,24 @@ export async function cannotRestart(cell: Cell): Promise<void> {
   );
   applications.workloads.hasConfigMap = true;
   await cell.finishes();
+}
+
+/**
+ * A DaemonSet's pod starts only while a Deployment works, as a CSI plugin needs its manager. With one
+ * worker, the health gate can pass only after the uncordon.
+ */
+export async function daemonSetNeedsEvictedPod(cell: Cell): Promise<void> {
+  const { site } = cell;
+  const workloads = await addWorkloads(site, ["cache", "ingress"]);
+  const answers = (app: ApplicationName): boolean =>
+    workloads.podsOf(app).some((pod) => pod.answers && pod.isEndpoint);
+  workloads.isRefused = (app, machine) =>
+    app === "ingress" && site.calls.to(machine, "reboot").length > 0 && !answers("cache");
+  await site.pass(1.5 * MINUTE_MS);
+  site.expect("the DaemonSet works at first", answers("ingress"));
+  await cell.start();
+  await cell.finishes();
+  site.expect("both work again", answers("cache") && answers("ingress"));
 }
 
 /** A new kubelet takes over the running pods, so a harm to new pods does not show. */

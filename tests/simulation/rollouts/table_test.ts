@@ -7,6 +7,7 @@
  * @module
  */
 
+import { daemonSetNeedsEvictedPod } from "./application_events.ts";
 import * as failures from "./failures.ts";
 import * as holds from "./holds.ts";
 import * as interruptions from "./interruptions.ts";
@@ -51,6 +52,10 @@ for (const operation of Object.keys(OPERATIONS) as OperationName[]) {
       await expectation(cell);
     });
   }
+  Deno.test(`${operation}: a DaemonSet needs an evicted pod`, async () => {
+    await using cell = await startCell(operation, { controlPlanes: 1, workers: 1 });
+    await daemonSetNeedsEvictedPod(cell);
+  });
 }
 
 Deno.test("Kubernetes upgrade: maxParallelism 2 changes two workers at once", async () => {
