@@ -111,8 +111,10 @@ const LINK_KINDS = new Set([
   "BridgeConfig",
   "DummyLinkConfig",
   "LinkConfig",
+  "MacVLANConfig",
   "VLANConfig",
   "VRFConfig",
+  "VXLANConfig",
   "VethConfig",
   "WireguardConfig",
 ]);

@@ -4,7 +4,7 @@
  * Represents a machine configuration as a list of documents, with accessors for common settings.
  *
  * A setting is read from the v1alpha1 document up to contract 1.13, and from its dedicated document
- * since 1.14.
+ * since 1.14, or since 1.15 for etcd.
  *
  * @module
  */
@@ -136,7 +136,8 @@ export function configFacts(documents: readonly ConfigDocument[]): ConfigFacts {
     bootstrapToken: text("cluster", "token"),
     kubernetesCa: plainAuthority(at("KubeAPIServerCAConfig")) ??
       storedAuthority(lookup(main, ["cluster", "ca"])),
-    etcdCa: storedAuthority(lookup(main, ["cluster", "etcd", "ca"])),
+    etcdCa: plainAuthority(at("EtcdCAConfig")) ??
+      storedAuthority(lookup(main, ["cluster", "etcd", "ca"])),
     aggregatorCa: plainAuthority(at("KubeAggregatorCAConfig")) ??
       storedAuthority(lookup(main, ["cluster", "aggregatorCA"])),
     serviceAccountKey: textOf("KubeServiceAccountConfig", "issuer", "privateKey") ??
@@ -154,6 +155,36 @@ export function configFacts(documents: readonly ConfigDocument[]): ConfigFacts {
     sideroLinkUniqueToken: textOf("SideroLinkConfig", "uniqueToken"),
     eventSinkEndpoint: textOf("EventSinkConfig", "endpoint"),
     kmsgLogUrl: textOf("KmsgLogConfig", "url"),
+  };
+}
+
+/** How a control plane runs its etcd member. */
+export interface EtcdSettings {
+  /** Absent if Talos chooses the image. */
+  readonly image: string | undefined;
+  /** The values of each flag, by its name without dashes. */
+  readonly extraArgs: Readonly<Record<string, readonly string[]>>;
+  readonly advertisedSubnets: readonly string[];
+  /** As configured; Talos falls back to the advertised subnets. */
+  readonly listenSubnets: readonly string[];
+}
+
+/** Reads `EtcdMemberConfig`, or else `cluster.etcd`. The CA is in {@linkcode configFacts}. */
+export function etcdSettingsOf(
+  documents: readonly Pick<ConfigDocument, "kind" | "value">[],
+): EtcdSettings {
+  const etcd = documentOf(documents, "EtcdMemberConfig") ??
+    lookup(documentOf(documents, MAIN_KIND), ["cluster", "etcd"]);
+  const flags = lookup(etcd, ["extraArgs"]);
+  const entries = flags instanceof Map ? [...flags] : Object.entries(isRecord(flags) ? flags : {});
+  const advertised = asTexts(lookup(etcd, ["advertisedSubnets"]));
+  return {
+    image: asText(lookup(etcd, ["image"])),
+    extraArgs: Object.fromEntries(
+      entries.map(([name, value]) => [name, [value ?? ""].flat().map(String)]),
+    ),
+    advertisedSubnets: advertised.length > 0 ? advertised : asTexts([lookup(etcd, ["subnet"])]),
+    listenSubnets: asTexts(lookup(etcd, ["listenSubnets"])),
   };
 }
 
@@ -176,7 +207,10 @@ function machineTypeOf(type: unknown, machine: unknown): ConfigFacts["machineTyp
   return isWorker && isRecord(machine) ? "worker" : undefined;
 }
 
-function documentOf(documents: readonly ConfigDocument[], wanted: string): unknown {
+function documentOf(
+  documents: readonly Pick<ConfigDocument, "kind" | "value">[],
+  wanted: string,
+): unknown {
   return documents.find(({ kind }) => kind === wanted)?.value;
 }
 

@@ -44,8 +44,12 @@ const SECRET_PATHS: Readonly<Record<string, readonly string[]>> = {
     "cluster.aggregatorCA.key",
     "cluster.etcd.ca.key",
   ],
+  BGPInstanceConfig: ["neighbors.*.authPassword"],
   DiscoveryIdentityConfig: ["clusterSecret"],
   HCloudVIPConfig: ["apiToken"],
+  KubeAuthenticationWebhookConfig: ["kubeconfig"],
+  KubeAuthorizerConfig: ["kubeconfig"],
+  KubeCredentialProviderConfig: ["configFiles.*.content"],
   KubeServiceAccountConfig: ["issuer.privateKey"],
   RawVolumeConfig: ["encryption.keys.*.static.passphrase"],
   RegistryAuthConfig: ["password", "auth", "identityToken"],
@@ -53,6 +57,7 @@ const SECRET_PATHS: Readonly<Record<string, readonly string[]>> = {
   SideroLinkConfig: ["uniqueToken"],
   SwapVolumeConfig: ["encryption.keys.*.static.passphrase"],
   UserVolumeConfig: ["encryption.keys.*.static.passphrase"],
+  VirtualMachineConfig: ["guest.cloudInit.userData"],
   VolumeConfig: ["encryption.keys.*.static.passphrase"],
   WireguardConfig: ["privateKey", "peers.*.presharedKey"],
 };
@@ -120,6 +125,9 @@ function redactSpecial(kind: string, value: Fields): Fields {
         : value;
     case "KubeEtcdEncryptionConfig":
       return { ...value, config: redactNamed(value.config, "secret") };
+    case "InlineDataVolumeConfig":
+      return value.secret === true ? { ...value, files: redactFiles(value.files) } : value;
+    case "EtcdCAConfig":
     case "KubeAPIServerCAConfig":
     case "KubeAggregatorCAConfig":
       // The key is shown as redacted even if it is absent.
@@ -131,6 +139,14 @@ function redactSpecial(kind: string, value: Fields): Fields {
     default:
       return value;
   }
+}
+
+/** The names of secret files are hidden too. */
+function redactFiles(files: unknown): Map<string, unknown> {
+  const sorted = files instanceof Map ? [...files].sort(([a], [b]) => a < b ? -1 : 1) : [];
+  return new Map(
+    sorted.map(([, file], at) => [`${REDACTED_VALUE}-${at}`, replaceAt(file, ["contents"])]),
+  );
 }
 
 /** Kernel arguments of an installation may hold a join token, or another configuration. */

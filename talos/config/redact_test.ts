@@ -38,3 +38,20 @@ Deno.test("redactConfig() hides all of a kernel argument with a space in it", ()
   const text = "machine: {install: {extraKernelArgs: [talos.environment=A=b hush, quiet]}}";
   assert.match(redactConfig(text), /- talos.environment=REDACTED\n +- quiet\n/);
 });
+
+Deno.test("redactConfig() hides the secrets of the documents of Talos 1.15", () => {
+  const documents = [
+    "BGPInstanceConfig, name: a, neighbors: [{authPassword: hush}]",
+    "EtcdCAConfig, issuingCA: {cert: shown, key: hush}",
+    "InlineDataVolumeConfig, name: a, secret: true, files: {hush: {contents: hush}}",
+    "InlineDataVolumeConfig, name: b, files: {a: {contents: shown}}",
+    "KubeAuthenticationWebhookConfig, kubeconfig: hush",
+    "KubeAuthorizerConfig, name: a, kubeconfig: hush",
+    "KubeCredentialProviderConfig, configFiles: [{name: shown, content: hush}]",
+    "VirtualMachineConfig, name: a, guest: {cloudInit: {metaData: shown, userData: hush}}",
+  ];
+  const text = documents.map((fields) => `---\n{apiVersion: v1alpha1, kind: ${fields}}\n`).join("");
+  const redacted = redactConfig(text);
+  assert.doesNotMatch(redacted, /hush/);
+  assert.equal(redacted.match(/shown/g)?.length, 4);
+});

@@ -62,9 +62,10 @@ const SAMPLES: Readonly<Record<ScalarName, readonly unknown[]>> = {
   duration: ["1s", "2s", "0s"],
   float: [1.5, 2.5, 0],
   int: [1, 2, 0],
-  int32: [1, 2, 0],
   mac: ["02:00:00:00:00:01", "02:00:00:00:00:02"],
   octal: [1, 2, 0],
+  // JSON has no octal numbers.
+  octalLiteral: [0, 0, 0],
   percentage: ["1%", "2%"],
   portRange: [1, 2],
   prefix: ["192.0.2.0/24", "198.51.100.0/24"],

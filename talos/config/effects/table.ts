@@ -92,7 +92,7 @@ v1alpha1: version persist
 machine: certSANs logging
 cluster: adminKubeconfig
 EventSinkConfig: endpoint
-KmsgLogConfig: name url
+KmsgLogConfig: name url extraTags
 KubeNodeConfig: labels annotations`,
   ],
   // Since 1.14 the kubelet's own configuration lists the taints.
@@ -121,7 +121,7 @@ KubeletConfig: image`,
     { timing: "immediately" },
     `
 machine: token sysfs
-machine.features: rbac apidCheckExtKeyUsage nodeAddressSortAlgorithm
+machine.features: rbac apidCheckExtKeyUsage trustdCheckExtKeyUsage nodeAddressSortAlgorithm
 cluster: id secret clusterName discovery extraManifests extraManifestHeaders
 cluster: inlineManifests
 cluster.network: cni
@@ -132,9 +132,10 @@ DiscoveryServiceConfig: name endpoint
 KubeCoreDNSConfig: enabled image
 KubeExternalManifestConfig: name headers url
 KubeFlannelCNIConfig: backendType backendPort backendMTU backendExtraConfig resources extraArgs
-KubeFlannelCNIConfig: kubeNetworkPoliciesEnabled
+KubeFlannelCNIConfig: kubeNetworkPoliciesEnabled kubeNetworkPoliciesArgs healthzPort
 KubeInlineManifestConfig: name manifest
-KubePrismConfig: port tlsServerName
+KubePrismConfig: port tlsServerName readinessCheck
+StaticEndpointsConfig: addresses hostnames
 KubeProxyConfig: enabled mode config extraArgs resources
 KubeTalosAPIAccessConfig: allowedRoles allowedKubernetesNamespaces
 EtcFileConfig: name mode contents
@@ -144,7 +145,14 @@ WatchdogTimerConfig: device timeout
 ExistingVolumeConfig: name discovery mount trim scrub
 ExternalVolumeConfig: name filesystemType mount
 FilesystemScrubConfig: interval
-FilesystemTrimConfig: interval
+FilesystemTrimConfig: interval chunkSize chunkDelay minLength
+DiskSMARTConfig: interval
+InlineDataVolumeConfig: name secret files
+StoragePoolConfig: name volume
+ContentLibraryConfig: name backing
+CPUScalingConfig: name selector governor energyPerformancePreference minFrequencyKhz maxFrequencyKhz
+CPUPartitionConfig: init system podruntime kubepods taloscontainers virtualMachines
+SecurityProfileConfig: ignoreCtrlAltDelete
 LVMLogicalVolumeConfig: name type mirrors stripes provisioning
 LVMVolumeGroupConfig: name provisioning
 RAIDArrayConfig: name level metadata provisioning
@@ -164,7 +172,7 @@ SysctlConfig: params`,
   [
     { timing: "immediately", isTried: true },
     `
-EthernetConfig: name features rings channels wakeOnLan
+EthernetConfig: name features rings channels wakeOnLan selector flowControl
 HCloudVIPConfig: name link apiToken
 HTTPProbeConfig: name interval failureThreshold url timeout
 KubeSpanEndpointsConfig: extraAnnouncedEndpoints
@@ -207,11 +215,13 @@ KubeSpanConfig: enabled advertiseKubernetesNetworks allowDownPeerBypass harvestE
 KubeSpanConfig: filters
 LinkAliasConfig: name selector
 LinkConfig: ${LINK}
+MacVLANConfig: ${LINK} mode parent hardwareAddr
 ResolverConfig: nameservers searchDomains hostDNS
 RoutingRuleConfig: name src dst table action iifName oifName fwMark fwMask
 StaticHostConfig: name hostnames
 VLANConfig: ${LINK} vlanID vlanMode parent
 VRFConfig: ${LINK} hardwareAddr links table
+VXLANConfig: ${LINK} id local group parent port learning hardwareAddr
 VethConfig: ${LINK} peer
 WireguardConfig: ${LINK} privateKey listenPort firewallMark peers`,
   ],
@@ -220,6 +230,7 @@ WireguardConfig: ${LINK} privateKey listenPort firewallMark peers`,
     { timing: "nextUse", isTried: true },
     `
 NetworkDefaultActionConfig: ingress
+NetworkLinkIngressConfig: name destinationAddresses
 NetworkRuleConfig: name portSelector ingress`,
   ],
   // After a boot, etcd and the kubelet wait for the first answer of a time server.
@@ -261,7 +272,8 @@ RegistryAuthConfig: name username password auth identityToken`,
     { timing: "nextUse", isUntested: true },
     `
 machine: seccompProfiles
-KubeCredentialProviderConfig: configuration
+SeccompProfileConfig: name profile
+KubeCredentialProviderConfig: configuration configFiles
 KubeNetworkConfig: podSubnets serviceSubnets nodeCIDRMaskSizeIPv4 nodeCIDRMaskSizeIPv6`,
   ],
   [
@@ -283,7 +295,13 @@ cluster.apiServer: extraVolumes authorizationConfig
 cluster.controllerManager: extraVolumes
 cluster.scheduler: extraVolumes
 ContainerConfig: name image entrypoint args workingDir runAs environment mounts security network
-ContainerConfig: resources dependsOn
+ContainerConfig: resources dependsOn devices lifecycle
+VirtualMachineConfig: name profile powerState cpu memory firmware disks console networking guest
+VirtualMachineConfig: video
+VirtualMachineProfileConfig: name machine cpu timers
+WorkloadResourceConfig: reserved kubepods taloscontainers virtualMachines
+EtcdCAConfig: issuingCA acceptedCAs
+EtcdMemberConfig: image extraArgs advertisedSubnets listenSubnets
 ExtensionServiceConfig: name configFiles environment
 HostnameConfig: auto hostname
 KubeAPIServerConfig: ${CONTROL_PLANE_POD} apiPort certExtraSANs startupProbes
@@ -291,7 +309,8 @@ KubeAdmissionControlConfig: name configuration
 KubeAggregatorCAConfig: issuingCA acceptedCAs
 KubeAuditPolicyConfig: configuration
 KubeAuthenticationConfig: configuration
-KubeAuthorizerConfig: name type webhook
+KubeAuthenticationWebhookConfig: kubeconfig version cacheTTL
+KubeAuthorizerConfig: name type webhook kubeconfig
 KubeClusterConfig: clusterName endpoint
 KubeControllerManagerConfig: ${CONTROL_PLANE_POD} enabled
 KubeEtcdEncryptionConfig: config
@@ -321,7 +340,7 @@ KubeletConfig: config extraArgs`,
   ],
   [
     { timing: "nextBoot", reboot: "always", isOffByDefault: true },
-    "SecurityProfileConfig: workloadIsolation",
+    "SecurityProfileConfig: workloadIsolation selinuxCategories",
   ],
   // Talos never restarts etcd on apply.
   [

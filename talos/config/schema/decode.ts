@@ -116,6 +116,10 @@ function readStruct(
   context: Context,
 ): [Fields | undefined, UnknownTree] {
   if (isNull(node)) return [undefined, undefined];
+  if (node.kind === "scalar" && type.shortForm !== undefined) {
+    const [first = ""] = type.fields.keys();
+    return [node.text === "" ? {} : { [first]: node.text }, undefined];
+  }
   if (node.kind !== "map") {
     report(context, "wrongType", path, node, "want a mapping");
     return [{}, undefined];

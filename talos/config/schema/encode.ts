@@ -26,7 +26,8 @@ export function orderStruct(type: StructType, value: Fields): YamlValue {
     if (field.isOmittedWhen !== "never" && isEmptyField(field, item)) continue;
     ordered[field.name] = orderValue(field.type, item);
   }
-  return ordered;
+  const [first = null, ...others] = type.shortForm === "printed" ? Object.values(ordered) : [];
+  return first !== null && others.length === 0 ? first : ordered;
 }
 
 /** Whether a value is empty, and so is omitted if the schema allows that. */

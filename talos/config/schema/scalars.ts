@@ -38,13 +38,13 @@ export function zeroScalar(name: ScalarName): ScalarValue {
     case "bool":
       return false;
     case "int":
-    case "int32":
     case "uint":
     case "uint16":
     case "uint32":
     case "uint8":
     case "float":
     case "octal":
+    case "octalLiteral":
     case "diskSize":
     case "portRange":
       return 0;
@@ -68,7 +68,9 @@ export function isZeroScalar(name: ScalarName, value: unknown): boolean {
 export function printScalar(name: ScalarName, value: ScalarValue): YamlValue {
   // Arguments are printed as nodes; an empty one has no text at all.
   if (name === "arg") return value === "" ? null : new NodeText(String(value));
-  if (name === "octal" && typeof value === "number") return new RawScalar(`0o${value.toString(8)}`);
+  if (name.startsWith("octal") && typeof value === "number") {
+    return new RawScalar(`0o${value.toString(8)}`);
+  }
   return name === "diskSize" && typeof value === "number" ? printDiskSize(value) : value;
 }
 
@@ -102,9 +104,12 @@ const READERS: Partial<Record<ScalarName, Reader>> = {
       : refuse("a number");
   },
   int: (_, node) => readInteger(node, -(1n << 63n), (1n << 63n) - 1n),
-  int32: (_, node) => readInteger(node, -(1n << 31n), (1n << 31n) - 1n),
   mac: readMac,
   octal: (_, node) => readInteger(node, 0n, (1n << 32n) - 1n),
+  octalLiteral: (text, node) =>
+    /^0(?:$|[o0-7])/.test(text)
+      ? readInteger(node, 0n, (1n << 32n) - 1n)
+      : refuse("an octal number such as 0o2770"),
   percentage: readPercentage,
   portRange: readPortRange,
   prefix: (text) => canonicalPrefix(text) ?? refuse("an IP address with a prefix length"),

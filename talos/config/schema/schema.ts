@@ -16,12 +16,15 @@
  * - `=` before the type: a patch replaces the value instead of appending to it or merging it.
  * - `#a,b` after a list: a patch merges items with an equal field `a`, or else `b`;
  *   `#!a` replaces such an item.
+ * - `~` after a type's name: a single value stands for its first field; `~~`: it is printed so too.
  * - Lower-case types are scalars, `%Name` is an enumeration, other names refer to types.
  *
  * @module
  */
 
+import { CONTAINER_FIELDS } from "./containers.ts";
 import { ENUMERATIONS } from "./enumerations.ts";
+import { HYPERVISOR_FIELDS } from "./hypervisor.ts";
 import { KUBERNETES_FIELDS } from "./kubernetes.ts";
 import { NETWORK_FIELDS } from "./network.ts";
 import { STORAGE_FIELDS } from "./storage.ts";
@@ -33,7 +36,10 @@ import { V1ALPHA1_MACHINE_FIELDS } from "./v1alpha1_machine.ts";
 export const MAIN_KIND = "v1alpha1";
 
 /** The Talos release whose configuration library the field tables are compared with. */
-export const SCHEMA_VERSION = "1.14.1";
+export const SCHEMA_VERSION = "1.15.0";
+
+/** The last release read of the minor version before it, which still gets backported fields. */
+export const PREVIOUS_SCHEMA_VERSION = "1.14.9";
 
 /** The scalar types, each with its own syntax. */
 export type ScalarName =
@@ -50,9 +56,9 @@ export type ScalarName =
   | "duration"
   | "float"
   | "int"
-  | "int32"
   | "mac"
   | "octal"
+  | "octalLiteral"
   | "percentage"
   | "portRange"
   | "prefix"
@@ -86,6 +92,8 @@ export interface StructType {
   /** First minor version of Talos 1 that knows a document of this type. */
   readonly since: number;
   readonly fields: ReadonlyMap<string, StructField>;
+  /** Whether a single value may stand for the first field, and whether Talos prints it that way. */
+  readonly shortForm?: "read" | "printed" | undefined;
   /** The type is not from the tables, but from one document; see `unknown_document.ts`. */
   readonly isUnknown?: true;
 }
@@ -127,6 +135,8 @@ function loadTable(): Table {
     KUBERNETES_FIELDS,
     STORAGE_FIELDS,
     SYSTEM_FIELDS,
+    CONTAINER_FIELDS,
+    HYPERVISOR_FIELDS,
   ]);
   return table;
 }
@@ -142,8 +152,13 @@ function parseTable(texts: readonly string[]): Table {
   const fieldsOf: [MutableStruct, string[]][] = [];
   for (const paragraph of paragraphs) {
     const [head = "", ...fields] = paragraph.split(" ");
-    const [name = "", since] = head.split("@");
-    const struct = { name, since: Number(since ?? 0), fields: new Map<string, StructField>() };
+    const [, name = "", short, since] = /^(\w+)(~*)(?:@(\d+))?$/.exec(head) ?? [];
+    const struct: MutableStruct = {
+      name,
+      since: Number(since ?? 0),
+      fields: new Map(),
+      shortForm: short === "~" ? "read" : short === "~~" ? "printed" : undefined,
+    };
     structs.set(name, struct);
     if (since !== undefined) documents.set(name, struct);
     if (name === "V1alpha1") documents.set("v1alpha1", struct);

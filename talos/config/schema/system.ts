@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Field table: the operating system and its containers. `schema.ts` explains the notation.
+ * Field table: the operating system and its container runtime. `schema.ts` explains the notation.
  *
  * @module
  */
@@ -12,10 +12,11 @@ EnvironmentConfig@13 apiVersion?:str kind:str variables:{str}
 EtcFileConfig@14 apiVersion?:str kind:str name:str mode:octal contents:str
 EventSinkConfig@5 apiVersion?:str kind:str endpoint:str
 KernelModuleConfig@14 apiVersion?:str kind:str name:str parameters?:[str]
-KmsgLogConfig@5 apiVersion?:str kind:str name:str url:url
+KmsgLogConfig@5 apiVersion?:str kind:str name:str url:url extraTags?:{str}@15
 OOMConfig@12 apiVersion?:str kind:str triggerExpression?:cel cgroupRankingExpression?:cel
   strictCgroupClassOrdering?:*bool sampleInterval?:duration
 SecurityProfileConfig@14 apiVersion?:str kind:str workloadIsolation?:*bool
+  ignoreCtrlAltDelete?:*bool@15 selinuxCategories?:*bool@15
 SysctlConfig@14 apiVersion?:str kind:str params:{str}
 SysfsConfig@14 apiVersion?:str kind:str params:{str}
 UdevRulesConfig@14 apiVersion?:str kind:str rules?:[str]
@@ -45,21 +46,22 @@ RegistryMirrorConfig@12 apiVersion?:str kind:str name:str endpoints?:[RegistryEn
 RegistryEndpoint url:url overridePath?:*bool
 RegistryTLSConfig@12 apiVersion?:str kind:str name:str clientIdentity?:*MetaCertificateAndKey
   ca?:str insecureSkipVerify?:*bool
-ContainerConfig@14 apiVersion?:str kind:str name:str image:str entrypoint?:[str] args?:[str]
-  workingDir?:str runAs?:*ContainerRunAs environment?:[str] mounts?:[ContainerMount]
-  security?:*ContainerSecurity network?:*ContainerNetwork resources?:*ContainerResources
-  dependsOn?:*ContainerDependsOn
-ContainerRunAs uid?:*int32 gid?:*int32
-ContainerMount userVolume?:*UserVolumeMount tmpfs?:*TmpfsMount hostPath?:*HostPathMount
-UserVolumeMount name:str destination:str options?:[str]
-TmpfsMount destination:str size?:str options?:[str]
-HostPathMount source:str destination:str options?:[str]
-ContainerSecurity profile?:str capabilities?:*ContainerCapabilities machinedAccess?:bool
-ContainerCapabilities add?:[str] drop?:[str]
-ContainerNetwork mode?:str
-ContainerResources limits?:*ContainerResourceLimits
-ContainerResourceLimits cpu?:str memory?:str
-ContainerDependsOn paths?:[str] networks?:[str] time?:*bool containers?:[str]
 PCIDriverRebindConfig@10 apiVersion?:str kind:str name:str targetDriver:str
 SideroLinkConfig@5 apiVersion?:str kind:str apiUrl:url uniqueToken?:str@10
+SeccompProfileConfig@15 apiVersion?:str kind:str name:str profile:={any}
+CPUScalingConfig@15 apiVersion?:str kind:str name:str selector?:CPUScalingSelector governor?:str
+  energyPerformancePreference?:str minFrequencyKhz?:uint maxFrequencyKhz?:uint
+CPUScalingSelector match?:cel
+CPUPartitionConfig@15 apiVersion?:str kind:str init?:*CPUPartitionRoot system?:*CPUPartitionRoot
+  podruntime?:*CPUPartitionRoot kubepods?:*CPUPartitionRoot taloscontainers?:*CPUPartitionRoot
+  virtualMachines?:*CPUPartitionVirtualMachines
+CPUPartitionRoot cpus:str
+CPUPartitionVirtualMachines cpus:str slices?:=[CPUPartitionSlice]
+CPUPartitionSlice name:str cpus:str exclusive?:*bool
+WorkloadResourceConfig@15 apiVersion?:str kind:str reserved?:*WorkloadReserved
+  kubepods?:*WorkloadResourceRoot taloscontainers?:*WorkloadResourceRoot
+  virtualMachines?:*WorkloadResourceRoot
+WorkloadReserved memory?:byteSize
+WorkloadResourceRoot memory?:*WorkloadMemoryResource
+WorkloadMemoryResource limit?:size
 `;

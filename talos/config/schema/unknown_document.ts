@@ -8,10 +8,11 @@
  */
 
 import { talosInside } from "../../../lib/lang/distribution.ts";
-import { isLowerVersion } from "../../../lib/lang/version.ts";
+import { isLowerVersion, talosMinor } from "../../../lib/lang/version.ts";
 import {
   documentType,
   MAIN_KIND,
+  PREVIOUS_SCHEMA_VERSION,
   SCHEMA_VERSION,
   type StructField,
   type StructType,
@@ -22,7 +23,10 @@ export const HEADER_FIELDS: ReadonlySet<string> = new Set(["apiVersion", "kind",
 
 /** Whether a release may have documents and fields that the field tables lack. */
 export function isNewerThanSchema(version: string | undefined): boolean {
-  return version !== undefined && isLowerVersion(SCHEMA_VERSION, talosInside(version) ?? version);
+  if (version === undefined) return false;
+  const talos = talosInside(version) ?? version;
+  const isPrevious = talosMinor(talos) === talosMinor(PREVIOUS_SCHEMA_VERSION);
+  return isLowerVersion(isPrevious ? PREVIOUS_SCHEMA_VERSION : SCHEMA_VERSION, talos);
 }
 
 /** Whether a kind is named like those of Talos, but is not in the field tables. */

@@ -37,7 +37,7 @@ Deno.test("only a Talos newer than the field tables takes an unknown document", 
   for (const version of ["1.14.99", "v1.99.0-alpha.1"]) {
     deepEqual([...patchProblems(text, version), ...errorsOn(version)], []);
   }
-  for (const version of [SCHEMA_VERSION, "1.13.99", "11.0"]) {
+  for (const version of [SCHEMA_VERSION, "1.14.9", "1.13.99", "11.0"]) {
     match(patchProblems(text, version)[0]?.message ?? "", /not registered/);
     match(errorsOn(version)[0]?.message ?? "", /not registered/);
   }

@@ -91,8 +91,8 @@ EncryptionKeyKMS endpoint:str
 EncryptionKeyTPM checkSecurebootStatusOnEnroll?:*bool
 FeaturesConfig rbac?:*bool stableHostname?:*bool@2
   kubernetesTalosAPIAccess?:*KubernetesTalosAPIAccessConfig@2 apidCheckExtKeyUsage?:*bool@3
-  diskQuotaSupport?:*bool@5 kubePrism?:*KubePrism@5 hostDNS?:*HostDNSConfig@7
-  imageCache?:*V1alpha1ImageCacheConfig@9 nodeAddressSortAlgorithm?:str@9
+  trustdCheckExtKeyUsage?:*bool@15 diskQuotaSupport?:*bool@5 kubePrism?:*KubePrism@5
+  hostDNS?:*HostDNSConfig@7 imageCache?:*V1alpha1ImageCacheConfig@9 nodeAddressSortAlgorithm?:str@9
 KubernetesTalosAPIAccessConfig enabled?:*bool allowedRoles?:[str]
   allowedKubernetesNamespaces?:[str]
 KubePrism enabled?:*bool port?:int

@@ -202,7 +202,9 @@ function checkDependencies(checks: Checks, value: Fields, name: string): void {
       fail(`unsupported dependsOn.networks condition ${quote(condition)}`);
     }
   }
-  for (const other of pickTexts(value, "dependsOn.containers")) {
+  for (
+    const other of pickList(value, "dependsOn.containers").map((each) => pickText(each, "name"))
+  ) {
     if (other === "") fail("dependsOn.containers entry must not be empty");
     else if (other === name) fail(`container ${quote(name)} cannot depend on itself`);
   }
