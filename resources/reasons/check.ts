@@ -43,6 +43,10 @@ export const CheckReason = defineReasons({
     "The upgrade may bring another minor version of etcd.",
     "Take an etcd snapshot first.",
   ),
+  EtcdRestarts: finding(
+    "Talos restarts etcd for the change, without regard to the other members.",
+    'Apply it to one control plane at a time, and check "talosctl etcd status" before the next.',
+  ),
   UnknownFlag: finding(
     "A Kubernetes component may not know an extra argument.",
     "Check that your version of Kubernetes has it.",

@@ -52,3 +52,11 @@ export function findTalosMinor(talos: string): TalosMinor | undefined {
 export function isUnknownTalos(talos: string): boolean {
   return talosMinor(talos) > LAST_KNOWN_MINOR;
 }
+
+/**
+ * Whether controllers manage etcd. They report an EtcdMembershipStatus, list the service only once it
+ * has been started, and restart it when its settings change. The boot does not wait for it.
+ */
+export function hasEtcdControllers(talos: string): boolean {
+  return talosMinor(talos) >= 15;
+}

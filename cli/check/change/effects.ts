@@ -5,17 +5,20 @@
 import { nodeChangeOf } from "../../../controllers/safety/config_risk/node_change.ts";
 import type { Risk } from "../../../controllers/safety/risk_decision.ts";
 import { encodeConfig, loadConfig } from "../../../talos/config/config_load.ts";
-import { parseDocuments } from "../../../talos/config/documents.ts";
+import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import { rebootingChanges } from "../../../talos/config/effects/config_change.ts";
 import {
   changedSettings,
+  listEtcdRestarts,
   needsExplicitReboot,
   needsRebootByServer,
+  onTalos,
   type SettingChange,
 } from "../../../talos/config/effects/settings.ts";
 import { nameSettings, WHEN } from "../../../talos/config/effects/warnings.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import { CheckReason } from "../../../resources/reasons/check.ts";
+import { isUnknownTalos } from "../../../resources/talos/minors.ts";
 import {
   type CheckLine,
   lineOf,
@@ -64,6 +67,18 @@ function describeDelays(changes: readonly SettingChange[], reboots: boolean): Ch
   );
 }
 
+function describeEtcdRestart(
+  config: string,
+  version: string,
+  changes: readonly SettingChange[],
+): CheckLine[] {
+  const own = listEtcdRestarts(changes, version);
+  if (own.length === 0 || configFacts(parseDocuments(config)).machineType === "worker") return [];
+  const restarts = isUnknownTalos(version) ? "may restart" : "restarts";
+  const reason = CheckReason.EtcdRestarts(`Talos ${restarts} etcd at once for ${subjectOf(own)}`);
+  return [lineOfReason("warning", reason)];
+}
+
 function whyReboot(
   { config, wanted }: ChangedNode,
   version: string,
@@ -86,7 +101,8 @@ export function describeEffects(node: ChangedNode, risks: readonly Risk[]): Chec
   const identity = checkIdentity(config, wanted);
   const changes = changedSettings(config, wanted)
     .filter((change) => identity.length + risks.length > 0 || !isMovedIdentity(change));
-  const reboot = whyReboot(node, refusal === undefined ? talosVersion : target, changes, risks);
+  const version = refusal === undefined ? talosVersion : target;
+  const reboot = whyReboot(node, version, changes, risks);
   const unknown = changes.filter(({ effect }) => effect.isRebootUnknown);
   return [
     ...identity,
@@ -110,6 +126,7 @@ export function describeEffects(node: ChangedNode, risks: readonly Risk[]): Chec
         { code: "NoReboot", message: `Talos accepts ${subjectOf(changes)} without a reboot` },
         changes.some(({ effect }) => effect.isTried) ? TRY_FIRST : "",
       )],
-    ...describeDelays(changes, reboot !== undefined),
+    ...describeEtcdRestart(config, version, changes),
+    ...describeDelays(onTalos(changes, version), reboot !== undefined),
   ];
 }

@@ -187,11 +187,23 @@ export function changedSettings(before: string, after: string): SettingChange[] 
 
 /** The changes, with the effects that they have on this version of Talos. */
 export function onTalos(changes: readonly SettingChange[], talosVersion: string): SettingChange[] {
-  return changes.map((change) =>
-    change.effect.restartsKubeletSince14 && talosMinor(talosVersion) >= 14
+  return changes.map((change) => {
+    const { restartsKubeletSince14, restartsEtcdSince15 } = change.effect;
+    if (restartsEtcdSince15 && talosMinor(talosVersion) >= 15) {
+      return { ...change, effect: { timing: "serviceRestart", restartsEtcd: true } };
+    }
+    return restartsKubeletSince14 && talosMinor(talosVersion) >= 14
       ? { ...change, effect: { timing: "serviceRestart" } }
-      : change
-  );
+      : change;
+  });
+}
+
+/** The changes for which a control plane with this version of Talos restarts its etcd member. */
+export function listEtcdRestarts(
+  changes: readonly SettingChange[],
+  talosVersion: string,
+): SettingChange[] {
+  return onTalos(changes, talosVersion).filter(({ effect }) => effect.restartsEtcd);
 }
 
 /** The largest impact of some changes. A difference that shows in no setting may have any. */
@@ -216,7 +228,7 @@ export function needsRebootByServer(
   changes: readonly SettingChange[],
   talosVersion: string,
 ): boolean {
-  return changes.some(({ effect: { reboot } }) =>
+  return onTalos(changes, talosVersion).some(({ effect: { reboot } }) =>
     reboot === "always" || reboot === "since14" && needsExplicitReboot(talosVersion)
   );
 }

@@ -37,6 +37,10 @@ export interface Effect {
   readonly isInert?: true;
   /** Talos 1.14 restarts the kubelet for the change, so it is inert only on older versions. */
   readonly restartsKubeletSince14?: true;
+  /** Talos 1.15 restarts etcd for the change, where older versions need a reboot or ignore it. */
+  readonly restartsEtcdSince15?: true;
+  /** Talos restarts the etcd member of a control plane at once. Only `onTalos` sets it. */
+  readonly restartsEtcd?: true;
   /** A Kubernetes upgrade changes the field, in its own order of machines. */
   readonly isVersion?: true;
   /** Further probes. They call servers outside the cluster, so other changes do without them. */
@@ -126,7 +130,6 @@ cluster: id secret clusterName discovery extraManifests extraManifestHeaders
 cluster: inlineManifests
 cluster.network: cni
 cluster.proxy: extraArgs
-cluster.etcd: ca
 DiscoveryIdentityConfig: clusterID clusterSecret
 DiscoveryServiceConfig: name endpoint
 KubeCoreDNSConfig: enabled image
@@ -303,7 +306,6 @@ WorkloadResourceConfig: reserved kubepods taloscontainers virtualMachines
 EtcdCAConfig: issuingCA acceptedCAs
 EtcdMemberConfig: image extraArgs advertisedSubnets listenSubnets
 ExtensionServiceConfig: name configFiles environment
-HostnameConfig: auto hostname
 KubeAPIServerConfig: ${CONTROL_PLANE_POD} apiPort certExtraSANs startupProbes
 KubeAdmissionControlConfig: name configuration
 KubeAggregatorCAConfig: issuingCA acceptedCAs
@@ -319,6 +321,8 @@ KubeSchedulerConfig: ${CONTROL_PLANE_POD} enabled config
 KubeServiceAccountConfig: issuer accepted
 KubeStaticPodConfig: name pod`,
   ],
+  // The host name is also the name of the etcd member.
+  [{ timing: "serviceRestart", restartsEtcdSince15: true }, "HostnameConfig: auto hostname"],
   [
     { timing: "serviceRestart", impact: "kubelet" },
     `
@@ -342,9 +346,9 @@ KubeletConfig: config extraArgs`,
     { timing: "nextBoot", reboot: "always", isOffByDefault: true },
     "SecurityProfileConfig: workloadIsolation selinuxCategories",
   ],
-  // Talos never restarts etcd on apply.
+  [{ timing: "immediately", restartsEtcdSince15: true }, "cluster.etcd: ca"],
   [
-    { timing: "nextBoot", reboot: "always" },
+    { timing: "nextBoot", reboot: "always", restartsEtcdSince15: true },
     "cluster.etcd: image extraArgs subnet advertisedSubnets listenSubnets",
   ],
   [

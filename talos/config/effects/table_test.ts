@@ -3,7 +3,12 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { MOVES } from "../convert/moves.ts";
 import { type ConfigType, documentTypes, MAIN_KIND, type StructType } from "../schema/schema.ts";
-import { changedSettings, needsCanaryReboot, needsRebootByServer } from "./settings.ts";
+import {
+  changedSettings,
+  listEtcdRestarts,
+  needsCanaryReboot,
+  needsRebootByServer,
+} from "./settings.ts";
 import { EFFECT_OF_PATH, EFFECTS, pathsOf } from "./table.ts";
 
 function structOf(type: ConfigType): StructType | undefined {
@@ -86,6 +91,24 @@ Deno.test("the server reboots for the settings that Talos reads only at boot and
       );
       deepStrictEqual(versions.join(" "), expected, two);
     }
+  }
+});
+
+Deno.test("Talos 1.15 restarts etcd for its settings and its name, and needs no reboot", () => {
+  const restarting = [
+    etcd("extraArgs: {a: 1}"),
+    etcd("image: etcd:v3.7.1"),
+    etcd("listenSubnets: [10.0.0.0/8]"),
+    etcd("advertisedSubnets: [10.0.0.0/8]"),
+    etcd("ca: {crt: eA==}"),
+    machine("network: {hostname: a}"),
+  ];
+  for (const config of [...restarting, machine("sysctls: {a: b}")]) {
+    const changes = changedSettings(NONE, config);
+    const versions = ["1.14", "1.15", "1.16"]
+      .filter((each) => listEtcdRestarts(changes, `v${each}.0`).length > 0);
+    deepStrictEqual(versions, restarting.includes(config) ? ["1.15", "1.16"] : [], config);
+    deepStrictEqual(needsRebootByServer(changes, "v1.15.0"), false, config);
   }
 });
 
