@@ -7,12 +7,13 @@
  * @module
  */
 
+import { CodedError } from "../../lib/base/errors.ts";
 import { isAddress } from "../../lib/lang/ip.ts";
 import { SecurityService } from "../../proto/gen/talos/security_pb.ts";
 import { createChannel, createClient } from "../../lib/rpc/client.ts";
 import { wrapTlsClient } from "../../lib/rpc/stream/tls.ts";
 import { issueMachineServerCertificate } from "../../talos/config/secrets/certificates.ts";
-import { type CertificateAndKey, createRequest } from "../../talos/config/secrets/pki.ts";
+import { caKindOf, type CertificateAndKey, createRequest } from "../../talos/config/secrets/pki.ts";
 import { backoffMs } from "../../lib/base/retry.ts";
 import { type Boot, clusterIdOf } from "../boot/boot.ts";
 import { isDirectlyReachable } from "../network/direct.ts";
@@ -22,6 +23,7 @@ import { countCall } from "../machine_core.ts";
 import { setService } from "../boot/status.ts";
 
 const TRUSTD_PORT = 50001;
+const TRUSTD_USAGE = "1.3.6.1.4.1.67497.1.1.1";
 
 /** A worker gives up one request after this time. */
 const REQUEST_TIMEOUT_MS = 10_000;
@@ -152,13 +154,17 @@ async function askServer(
 ): Promise<Issued | undefined> {
   const { core, signal, tunnel } = boot;
   if (tunnel === undefined) return undefined;
-  const { csr, key } = await createRequest({ kind: "ed25519", ...names });
+  const { csr, key } = await createRequest({ kind: caKindOf(authorities), ...names });
   const channel = createChannel({
     authority: `${host}:${TRUSTD_PORT}`,
     scheme: "https",
     dial: async (dialSignal) => {
       const stream = await dialFrom(boot, { host, port: TRUSTD_PORT }, dialSignal);
-      return await wrapTlsClient(stream, { ca: authorities, ...verifyHost(host) });
+      const secured = await wrapTlsClient(stream, { ca: authorities, ...verifyHost(host) });
+      const isTrustd = secured.peerCertificate?.keyUsage?.includes(TRUSTD_USAGE);
+      if (isTrustd || !boot.config?.facts.checksTrustdUsage) return secured;
+      secured.close();
+      throw new CodedError("unavailable", "the certificate lacks the extended key usage of trustd");
     },
     dialTimeoutMs: REQUEST_TIMEOUT_MS,
   });

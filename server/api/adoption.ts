@@ -22,7 +22,8 @@ import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_CLUSTER_MACHINE } from "../../resources/labels.ts";
 import { cleanImportedPatch } from "../../talos/config/patch/imported.ts";
-import { bundleFromYaml } from "../../talos/config/secrets/bundle.ts";
+import { type Bundle, bundleFromYaml } from "../../talos/config/secrets/bundle.ts";
+import { checkSigningCas } from "../../talos/config/secrets/signing_cas.ts";
 import type { Decompressor } from "./compression/dictionary.ts";
 
 /** A bundle with RSA keys has about 30 KiB. */
@@ -34,18 +35,20 @@ export function writesImportedSecrets(verb: AccessVerb, { namespace, type }: Kin
     ["create", "teardown", "destroy"].includes(verb);
 }
 
-/** Throws `invalidArgument` if a draft of ImportedClusterSecrets is no complete secrets bundle. */
+/** Throws `invalidArgument` if a draft of ImportedClusterSecrets is no usable secrets bundle. */
 export function checkImportedSecrets({ metadata, protoSpec }: ResourceDraft): void {
   if (metadata.type !== ImportedClusterSecret.type) return;
   const refusal = (rule: string): CodedError =>
     new CodedError("invalidArgument", `Cannot create ${metadata.type} "${metadata.id}": ${rule}`);
   if (protoSpec.length > MAX_BUNDLE_BYTES) throw refusal("spec.data must be at most 256 KiB");
+  let bundle: Bundle;
   try {
-    bundleFromYaml(fromBinary(ImportedClusterSecret.schema, protoSpec).data);
+    bundle = bundleFromYaml(fromBinary(ImportedClusterSecret.schema, protoSpec).data);
   } catch {
     // The parser's error may quote a secret.
     throw refusal('spec.data must be a complete secrets bundle, as "talosctl gen secrets" writes');
   }
+  checkSigningCas(bundle);
 }
 
 /** Corrects a draft that creates a part of a cluster that is being imported. */

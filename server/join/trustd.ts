@@ -27,7 +27,7 @@ import type { IncomingStream, StreamListener } from "../../lib/rpc/stream/stream
 import { wrapTlsServer } from "../../lib/rpc/stream/tls.ts";
 import { type Bundle, bundleOfSecrets, trustedCaPem } from "../../talos/config/secrets/bundle.ts";
 import {
-  issueMachineServerCertificate,
+  issueTrustdCertificate,
   MACHINE_SERVER_LIFETIME_MS,
   signMachineServerRequest,
 } from "../../talos/config/secrets/certificates.ts";
@@ -113,7 +113,7 @@ function ownCertificate(
   if (known?.authority === os.crt && nowMs < known.renewAtMs && known.renewAtMs <= renewAtMs) {
     return known.pair;
   }
-  const pair = issueMachineServerCertificate(os, {
+  const pair = issueTrustdCertificate(os, {
     ...validityOf(clock, MACHINE_SERVER_LIFETIME_MS),
     ipAddresses: [SERVER_ADDRESS],
   });

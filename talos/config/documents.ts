@@ -80,6 +80,8 @@ export interface ConfigFacts {
   readonly machineType: "controlplane" | "worker" | undefined;
   /** Token for trustd. */
   readonly machineToken: string | undefined;
+  /** Whether a worker accepts only a trustd whose certificate has trustd's extended key usage. */
+  readonly checksTrustdUsage: boolean;
   readonly osCa: ConfigCa | undefined;
   /** CA certificates that are trusted in addition to {@linkcode osCa}. */
   readonly acceptedOsCas: readonly string[];
@@ -122,6 +124,7 @@ export function configFacts(documents: readonly ConfigDocument[]): ConfigFacts {
   return {
     machineType: machineTypeOf(lookup(main, ["machine", "type"]), lookup(main, ["machine"])),
     machineToken: text("machine", "token"),
+    checksTrustdUsage: lookup(main, ["machine", "features", "trustdCheckExtKeyUsage"]) === true,
     osCa: storedAuthority(lookup(main, ["machine", "ca"])),
     acceptedOsCas: storedAuthorities(lookup(main, ["machine", "acceptedCAs"])),
     certSans: asTexts(lookup(main, ["machine", "certSANs"])),

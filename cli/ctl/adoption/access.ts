@@ -6,6 +6,7 @@ import { X509Certificate } from "node:crypto";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import { issueTalosClientCertificate } from "../../../talos/config/secrets/certificates.ts";
+import { caKindOf } from "../../../talos/config/secrets/pki.ts";
 import { parseTalosconfig } from "../../../talos/config/secrets/talosconfig.ts";
 import { type NodeRoute, parseNodeAddress } from "../../../talos/direct.ts";
 import { readDecrypted } from "../../sops.ts";
@@ -81,6 +82,7 @@ async function fromTalosconfig(file: string, options: AccessOptions, nowMs: numb
       `it has no context "${name}"; its contexts: ${[...contexts.keys()].join(", ") || "none"}`,
     );
   }
+  if (ca !== undefined) caKindOf(ca, `the Talos CA in "${file}"`);
   const problem = ca === undefined || client === undefined
     ? "has no client certificate, as in a talosconfig that a management server issued"
     : problemOf(client.crt, options, nowMs);

@@ -26,7 +26,10 @@ import {
   ClusterBootstrapStatus,
   ClusterTaint,
 } from "../../../resources/cluster/cluster_statuses.ts";
-import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
+import {
+  ClusterConfigVersion,
+  ClusterSecret,
+} from "../../../resources/cluster/cluster_identity.ts";
 import { isKubernetesUpgrading, KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
@@ -40,10 +43,13 @@ import {
 } from "../../../resources/rotation/rotation.ts";
 import {
   bundleOfSecrets,
-  CA_KINDS,
+  CA_ORGANIZATIONS,
   type RotatableCa,
 } from "../../../talos/config/secrets/bundle.ts";
-import { CA_LIFETIME_MS, createCa } from "../../../talos/config/secrets/pki.ts";
+import { parseContract } from "../../../talos/config/contract.ts";
+import { rotatedKindOf } from "../../../talos/config/secrets/key_kinds.ts";
+import type { KeyKind } from "../../../talos/config/secrets/keys.ts";
+import { CA_LIFETIME_MS, caKindOf, createCa } from "../../../talos/config/secrets/pki.ts";
 import type { TeardownPort } from "../../shared/teardown_port.ts";
 import { BLOCKER_SOURCES, findBlockers, type VerificationPorts } from "./blockers.ts";
 import {
@@ -71,6 +77,7 @@ const INPUTS = {
   current: one(SecretRotation),
   shown: one(ClusterSecretsRotationStatus),
   secrets: one(ClusterSecret),
+  contract: one(ClusterConfigVersion),
   bootstrap: one(ClusterBootstrapStatus),
   holds: CLUSTER_HOLDS,
   talos: TALOS_UPGRADE_STATE,
@@ -91,8 +98,13 @@ interface RotationFacts extends FactsOf<typeof INPUTS> {
   readonly nowMs: number;
 }
 
+interface NewCa {
+  readonly name: RotatableCa;
+  readonly kind: KeyKind;
+}
+
 /** The action generates a new CA, or removes the cluster's break-glass taint. */
-type RotationPlan = Plan<typeof SecretRotation, RotatableCa | "untaint">;
+type RotationPlan = Plan<typeof SecretRotation, NewCa | "untaint">;
 
 const AUTHORITIES = [
   { name: "os", component: Component.TALOS_CA },
@@ -134,8 +146,9 @@ export function secretRotationController(
     act: async ({ metadata: { id } }, action, { signal }) => {
       if (action === "untaint") return await teardown.tearDown(ClusterTaint, [id], { signal });
       const validity = validityOf(clock, CA_LIFETIME_MS, CLOCK_LEEWAY_MS);
-      const made = await createCa({ ...CA_KINDS[action], ...validity });
-      return { extraCerts: { [action]: storedPair(made) } };
+      const { name, kind } = action;
+      const made = await createCa({ kind, organization: CA_ORGANIZATIONS[name], ...validity });
+      return { extraCerts: { [name]: storedPair(made) } };
     },
   });
 }
@@ -217,21 +230,23 @@ function findPodWait({ name }: Step, { current, pods }: RotationFacts): Reason |
 }
 
 function planBeginning(cluster: Resource<typeof Cluster>, facts: RotationFacts): RotationPlan {
-  const { current, secrets, taint, nowMs } = facts;
+  const { current, secrets, contract, taint, nowMs } = facts;
   const started = current?.spec.started ?? {};
   const idle = { kind: "write", spec: { started } } as const;
   for (const { name, component } of AUTHORITIES) {
     const request = findNewRequest(name, facts);
     if (request === undefined) continue;
     const waiting = whyNotYet(cluster, facts);
-    if (waiting !== undefined || secrets === undefined) {
+    if (waiting !== undefined || secrets === undefined || contract === undefined) {
       const reason = waiting ?? ClusterReason.WaitingForDependency("the cluster's secrets");
       const spec = { started, blockers: reason.message };
       return { ...idle, spec, waiting: reason, retryAfterMs: SLOW_REQUEUE_MS };
     }
     const [first] = stepsOf(name);
     if (first === undefined) throw new TypeError(`The rotation of the ${name} CA has no steps`);
-    const certs = { [name]: storedPair(bundleOfSecrets(secrets.spec).certs[name]) };
+    const old = bundleOfSecrets(secrets.spec).certs[name];
+    const certs = { [name]: storedPair(old) };
+    const kind = rotatedKindOf(name, caKindOf(old.crt), parseContract(contract.spec.version));
     return {
       kind: "write",
       spec: {
@@ -242,7 +257,7 @@ function planBeginning(cluster: Resource<typeof Cluster>, facts: RotationFacts):
         rotationStep: first.name,
         started: { ...started, [name]: { request, time: timestampFromMs(nowMs) } },
       },
-      action: name,
+      action: { name, kind },
     };
   }
   if (current === undefined) return { kind: "destroy", reason: "no rotation was asked for" };

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { match, ok, strictEqual } from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../../lib/base/clock.ts";
 import { type Harness, startHarness } from "../../../lib/cosi/testing.ts";
 import { RemovalStep, RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
@@ -11,7 +12,10 @@ import {
   ClusterBootstrapStatus,
   ClusterTaint,
 } from "../../../resources/cluster/cluster_statuses.ts";
-import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
+import {
+  ClusterConfigVersion,
+  ClusterSecret,
+} from "../../../resources/cluster/cluster_identity.ts";
 import { ANNOTATION_CLUSTER_LOCKED, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import {
   ClusterSecretsRotationStatus,
@@ -21,6 +25,7 @@ import {
   SecretRotation,
 } from "../../../resources/rotation/rotation.ts";
 import { TalosConfig } from "../../../resources/talos/talos_session.ts";
+import { bundleOfSecrets } from "../../../talos/config/secrets/bundle.ts";
 import { clusterSecretsController } from "../../clusters/cluster_secrets.ts";
 import { talosConfigController } from "../../clusters/talos_config.ts";
 import { clusterSecretsRotationStatusController } from "./cluster_secrets_rotation_status.ts";
@@ -72,6 +77,30 @@ Deno.test("a rotation does not begin in a locked cluster, and says so", async ()
     ({ spec }) => match(spec.step, /is locked/),
   );
   strictEqual(spec.phase, 0);
+});
+
+Deno.test("new CAs have the key types of the contract, and never leave P-384", async () => {
+  await using harness = start();
+  await createCluster(harness);
+  const rotateUnder = async (version: string): Promise<unknown[]> => {
+    await harness.update(ClusterConfigVersion, "c", { version });
+    for (const type of [RotateTalosCA, RotateKubernetesCA]) {
+      const before = (await harness.eventually(ClusterSecret, "c")).spec.data.join();
+      const options = { annotations: { timestamp: version } };
+      if (await harness.find(type, "c")) await harness.update(type, "c", {}, options);
+      else await harness.create(type, "c", {}, options);
+      await harness.eventually(ClusterSecret, "c", ({ spec }) => ok(spec.data.join() !== before));
+      await harness.eventually(SecretRotation, "c", ({ spec }) => strictEqual(spec.phase, 0));
+      await harness.settled();
+    }
+    const { os, k8s } = bundleOfSecrets((await harness.eventually(ClusterSecret, "c")).spec).certs;
+    return [os, k8s].map(({ crt }) =>
+      new X509Certificate(crt).publicKey.export({ format: "jwk" }).crv
+    );
+  };
+  deepStrictEqual(await rotateUnder("v1.14"), ["Ed25519", "P-256"]);
+  deepStrictEqual(await rotateUnder("v1.15"), ["P-384", "P-384"]);
+  deepStrictEqual(await rotateUnder("v1.13"), ["P-384", "P-384"]);
 });
 
 Deno.test("the taint is removed only when both CAs are newer than the last credentials", async () => {

@@ -30,6 +30,7 @@ import {
   findReplaced,
   whyNoPatch,
 } from "./findings.ts";
+import { checkSigningCas } from "../secrets/signing_cas.ts";
 import { type ClusterIdentity, identityOf } from "./identity.ts";
 import {
   type DerivedPatch,
@@ -125,6 +126,7 @@ export function planAdoption<M extends RunningMachine>(
   if (first === undefined) throw refusal("none of the nodes is a control plane");
   const layout = layoutOf(first.model);
   const identity = reading(first, () => identityOf(first.config));
+  checkSigningCas(identity.bundle);
   const bootsWithoutServer = loaded.some(usesHostEntries);
   const machines = loaded.map((each) => withLayout(each, identity, layout));
   const podAdmin = machines.map(({ model }) => podAdminNamespaces(model)).find(Boolean);

@@ -13,6 +13,7 @@ import { CodedError } from "../../../lib/base/errors.ts";
 import { bundleProblems } from "./bundle_check.ts";
 import { type Contract, since } from "../contract.ts";
 import { formatErrors } from "../error_list.ts";
+import { ecdsaKindOf, talosCaKindOf } from "./key_kinds.ts";
 import { generateKey, keyToPem, type PrivateKey } from "./keys.ts";
 import { pairToBase64, pemFromBase64, pemToBase64 } from "./pem.ts";
 import { type CertificateAndKey, createCa, type RandomBytes, systemRandom } from "./pki.ts";
@@ -52,11 +53,8 @@ export interface Bundle {
 /** The CAs that can be rotated while a cluster runs. */
 export type RotatableCa = "os" | "k8s";
 
-/** The key type and subject organization of each rotatable CA. */
-export const CA_KINDS = {
-  os: { kind: "ed25519", organization: "talos" },
-  k8s: { kind: "ecdsa-p256", organization: "kubernetes" },
-} as const;
+/** The subject organization of each rotatable CA. */
+export const CA_ORGANIZATIONS = { os: "talos", k8s: "kubernetes" } as const;
 
 const BUNDLES = new WeakMap<ClusterSecretsSpec, Bundle>();
 
@@ -110,13 +108,13 @@ export async function generateBundle(
     readonly random?: RandomBytes;
   },
 ): Promise<Bundle> {
-  const ecdsa = { kind: "ecdsa-p256", ...validity, random } as const;
+  const ecdsa = { kind: ecdsaKindOf(contract), ...validity, random } as const;
   const isRsa = serviceAccountKeyType === "auto" && since(contract, 7);
   const [etcd, k8s, k8sAggregator, os, serviceAccount] = await Promise.all([
     createCa({ ...ecdsa, organization: "etcd" }),
-    createCa({ ...CA_KINDS.k8s, ...validity, random }),
+    createCa({ ...ecdsa, organization: CA_ORGANIZATIONS.k8s }),
     createCa(ecdsa),
-    createCa({ ...CA_KINDS.os, ...validity, random }),
+    createCa({ ...ecdsa, kind: talosCaKindOf(contract), organization: CA_ORGANIZATIONS.os }),
     (isRsa ? takeRsaKey?.() ?? generateKey("rsa-4096") : generateKey("ecdsa-p256")).then(keyToPem),
   ]);
   return {

@@ -9,6 +9,7 @@ import {
   bundleToYaml,
   generateBundle,
 } from "./bundle.ts";
+import { parseCertificate } from "./pki.ts";
 import { parseContract } from "../contract.ts";
 import { goldenTest, readGolden } from "../testing.ts";
 
@@ -33,6 +34,22 @@ Deno.test("generateBundle() makes an ECDSA service account key on request", asyn
     nowMs: NOW_MS,
   });
   assert.match(certs.k8sServiceAccount.key, /^-----BEGIN EC PRIVATE KEY-----/);
+});
+
+Deno.test("generateBundle() makes P-384 CAs from contract 1.15 on", async () => {
+  const typesOf = async (version: string): Promise<string[]> => {
+    const { certs: { os, k8s, k8sAggregator, etcd } } = await generateBundle({
+      contract: parseContract(version),
+      serviceAccountKeyType: "ecdsa-p256",
+      nowMs: NOW_MS,
+    });
+    return [os, k8s, k8sAggregator, etcd].map(({ crt }) => {
+      const { publicKey: { algorithm }, signatureAlgorithm: { hash } } = parseCertificate(crt);
+      return `${Reflect.get(algorithm, "namedCurve") ?? algorithm.name} ${hash?.name ?? ""}`.trim();
+    });
+  };
+  assert.deepEqual(await typesOf("v1.14"), ["Ed25519", ...Array(3).fill("P-256 SHA-256")]);
+  assert.deepEqual(await typesOf("v1.15"), Array(4).fill("P-384 SHA-384"));
 });
 
 Deno.test("generateBundle() makes tokens in the form of kubeadm", async () => {

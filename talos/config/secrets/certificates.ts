@@ -101,6 +101,20 @@ export function issueMachineServerCertificate(
   }, random);
 }
 
+/** The certificate of trustd. Workers with `trustdCheckExtKeyUsage` accept no other. */
+export function issueTrustdCertificate(
+  osCa: CertificateAndKey,
+  { nowMs, lifetimeMs = MACHINE_SERVER_LIFETIME_MS, random, ...names }: IssueOptions & ServerNames,
+): Promise<CertificateAndKey> {
+  return issueCertificate(osCa, {
+    ...names,
+    usages: ["digitalSignature"],
+    extendedUsages: ["serverAuth", "trustdServer"],
+    notBeforeMs: nowMs,
+    lifetimeMs,
+  }, random);
+}
+
 /**
  * Answers a worker's request for its server certificate, as trustd does: names and common name are
  * kept, the organization is dropped, so that no worker can give itself a role.

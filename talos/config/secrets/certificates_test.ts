@@ -7,6 +7,7 @@ import {
   issueKubernetesAdminCertificate,
   issueMachineServerCertificate,
   issueTalosClientCertificate,
+  issueTrustdCertificate,
   signMachineServerRequest,
 } from "./certificates.ts";
 import { createCa, createRequest, parseCertificate, parseRequest } from "./pki.ts";
@@ -66,4 +67,19 @@ Deno.test("issueKubernetesAdminCertificate() expires after the given lifetime", 
   assert.equal(certificate.subject, "O=system:masters, CN=omni:admin");
   assert.equal(certificate.notBefore.getTime(), NOW_MS - 10_000);
   assert.equal(certificate.notAfter.getTime(), NOW_MS + 3_600_000);
+});
+
+Deno.test("only trustd's certificate has the usage that workers of Talos 1.15 require", async () => {
+  const ca = await createCa({ kind: "ecdsa-p384", nowMs: NOW_MS });
+  const { csr } = await createRequest({ kind: "ed25519" });
+  const certificates = [
+    (await issueTrustdCertificate(ca, { nowMs: NOW_MS })).crt,
+    await signMachineServerRequest(ca, await parseRequest(csr), { nowMs: NOW_MS }),
+  ];
+  assert.deepEqual(
+    certificates.map((crt) =>
+      Object(parseCertificate(crt).getExtension("2.5.29.37")).usages.join()
+    ),
+    ["1.3.6.1.5.5.7.3.1,1.3.6.1.4.1.67497.1.1.1", "1.3.6.1.5.5.7.3.1"],
+  );
 });

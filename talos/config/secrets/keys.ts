@@ -14,7 +14,10 @@ import { CodedError } from "../../../lib/base/errors.ts";
 import { decodeFirstPem, encodePem, KEY_LABELS, toTlsKeyPem } from "./pem.ts";
 
 /** The kinds of keys in a cluster. */
-export type KeyKind = "ed25519" | "ecdsa-p256" | "rsa-4096";
+export type KeyKind = "ed25519" | "ecdsa-p256" | "ecdsa-p384" | "rsa-4096";
+
+/** Ends the refusal of any other kind. */
+export const SUPPORTED_KEYS = "Batuta supports only Ed25519, RSA, ECDSA P-256 and ECDSA P-384 keys";
 
 /** A private key with its public half, as WebCrypto knows them. */
 export interface PrivateKey {
@@ -29,6 +32,7 @@ export type SigningAlgorithm = { readonly name: string; readonly hash?: string }
 const ALGORITHMS = {
   "ed25519": { name: "Ed25519" },
   "ecdsa-p256": { name: "ECDSA", namedCurve: "P-256" },
+  "ecdsa-p384": { name: "ECDSA", namedCurve: "P-384" },
   "rsa-4096": {
     name: "RSASSA-PKCS1-v1_5",
     modulusLength: 4096,
@@ -37,10 +41,11 @@ const ALGORITHMS = {
   },
 } as const;
 
-/** Every signature of a cluster is Ed25519, or uses SHA-256. */
+/** The algorithm with which Talos signs, too. */
 export function signingAlgorithm(kind: KeyKind): SigningAlgorithm {
   const { name } = ALGORITHMS[kind];
-  return kind === "ed25519" ? { name } : { name, hash: "SHA-256" };
+  if (kind === "ed25519") return { name };
+  return { name, hash: kind === "ecdsa-p384" ? "SHA-384" : "SHA-256" };
 }
 
 /** Makes a key. */
@@ -92,9 +97,10 @@ function kindOf(type: string | undefined, curve: string | undefined): KeyKind {
   if (type === "ed25519") return "ed25519";
   if (type === "rsa") return "rsa-4096";
   if (type === "ec" && (curve === "prime256v1" || curve === "P-256")) return "ecdsa-p256";
+  if (type === "ec" && (curve === "secp384r1" || curve === "P-384")) return "ecdsa-p384";
   throw new CodedError(
     "invalidArgument",
-    `Cannot use a key of type "${type}" and curve "${curve}": only Ed25519, RSA and ECDSA P-256 keys are supported`,
+    `Cannot use a key of type "${type}" and curve "${curve}": ${SUPPORTED_KEYS}`,
   );
 }
 

@@ -23,6 +23,7 @@ import {
   keyToPem,
   type PrivateKey,
   signingAlgorithm,
+  SUPPORTED_KEYS,
 } from "./keys.ts";
 import { decodeFirstPem, encodePem } from "./pem.ts";
 
@@ -41,6 +42,21 @@ export const CA_LIFETIME_MS = 87_600 * 3_600_000;
 const OID_SUBJECT_KEY_IDENTIFIER = "2.5.29.14";
 const OID_SUBJECT_ALTERNATIVE_NAME = "2.5.29.17";
 
+const EXTENDED_USAGES = {
+  serverAuth: "1.3.6.1.5.5.7.3.1",
+  clientAuth: "1.3.6.1.5.5.7.3.2",
+  /** Talos's own usage, which tells trustd from the API of any other machine. */
+  trustdServer: "1.3.6.1.4.1.67497.1.1.1",
+} as const;
+
+/** By the name and the curve of a public key's algorithm. */
+const KINDS: Readonly<Record<string, KeyKind>> = {
+  "Ed25519": "ed25519",
+  "ECDSA P-256": "ecdsa-p256",
+  "ECDSA P-384": "ecdsa-p384",
+  "RSASSA-PKCS1-v1_5": "rsa-4096",
+};
+
 /**
  * A certificate takes milliseconds of this thread between its WebCrypto calls, and hundreds of
  * clusters may need one at once. Keys are generated outside the limit, because RSA takes seconds.
@@ -55,7 +71,7 @@ export interface LeafProfile {
   readonly dnsNames?: readonly string[];
   readonly ipAddresses?: readonly string[];
   readonly usages: readonly ("digitalSignature" | "keyEncipherment")[];
-  readonly extendedUsages: readonly ("serverAuth" | "clientAuth")[];
+  readonly extendedUsages: readonly (keyof typeof EXTENDED_USAGES)[];
   readonly notBeforeMs: number;
   readonly lifetimeMs: number;
 }
@@ -91,7 +107,10 @@ export async function createCa(
           x509.KeyUsageFlags.digitalSignature | x509.KeyUsageFlags.keyCertSign,
           true,
         ),
-        new x509.ExtendedKeyUsageExtension(["1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2"]),
+        new x509.ExtendedKeyUsageExtension([
+          EXTENDED_USAGES.serverAuth,
+          EXTENDED_USAGES.clientAuth,
+        ]),
         new x509.BasicConstraintsExtension(true, undefined, true),
         new x509.SubjectKeyIdentifierExtension(random(20).toHex()),
       ],
@@ -106,8 +125,8 @@ export async function issueCertificate(
   profile: LeafProfile,
   random: RandomBytes = systemRandom,
 ): Promise<CertificateAndKey> {
+  const key = await generateKey(issuerOf(ca.crt).kind);
   const signer = await limited(() => keyFromPem(ca.key));
-  const key = await generateKey(signer.kind);
   const crt = await limited(() => sign(ca.crt, signer, profile, key.publicKey, random));
   return { crt, key: await keyToPem(key) };
 }
@@ -196,6 +215,26 @@ export function parseCertificate(pem: string): x509.X509Certificate {
   }
 }
 
+/**
+ * The kind of key in a CA's certificate.
+ *
+ * @param name The CA in a sentence, such as "the Talos CA".
+ * @throws CodedError `invalidArgument` for a kind with which Batuta can neither sign nor connect.
+ */
+export function caKindOf(crt: string, name = "the CA"): KeyKind {
+  const algorithm: Algorithm & Partial<EcKeyAlgorithm> = parseCertificate(crt).publicKey.algorithm;
+  const type = `${algorithm.name} ${algorithm.namedCurve ?? ""}`.trim();
+  const kind = KINDS[type];
+  if (kind !== undefined) return kind;
+  const advice = type.startsWith("ML-DSA")
+    ? '; "talosctl rotate-ca --kubernetes=false --with-pqc=false" replaces a post-quantum Talos CA'
+    : "";
+  throw new CodedError(
+    "invalidArgument",
+    `Cannot use ${name}: its key is of type ${type}, and ${SUPPORTED_KEYS}${advice}`,
+  );
+}
+
 async function sign(
   caCrt: string,
   signer: PrivateKey,
@@ -221,6 +260,7 @@ async function sign(
 
 /** The parts of a CA's certificate that each of its leaf certificates repeats. */
 interface Issuer {
+  readonly kind: KeyKind;
   readonly name: x509.Name;
   readonly keyIdentifier: readonly x509.Extension[];
   /** By the usages of a profile. */
@@ -238,7 +278,12 @@ function issuerOf(caCrt: string): Issuer {
     OID_SUBJECT_KEY_IDENTIFIER,
   );
   const keyIdentifier = key === null ? [] : [new x509.AuthorityKeyIdentifierExtension(key.keyId)];
-  const issuer = { name: certificate.subjectName, keyIdentifier, usages: new Map() };
+  const issuer = {
+    kind: caKindOf(caCrt),
+    name: certificate.subjectName,
+    keyIdentifier,
+    usages: new Map(),
+  };
   ISSUERS.set(caCrt, issuer);
   return issuer;
 }
@@ -256,9 +301,7 @@ function leafExtensions(profile: LeafProfile, issuer: Issuer): x509.Extension[] 
 
 function usageExtensions(profile: LeafProfile): x509.Extension[] {
   const usages = profile.usages.reduce((flags, usage) => flags | x509.KeyUsageFlags[usage], 0);
-  const extendedUsages = profile.extendedUsages.map((usage) =>
-    usage === "serverAuth" ? "1.3.6.1.5.5.7.3.1" : "1.3.6.1.5.5.7.3.2"
-  );
+  const extendedUsages = profile.extendedUsages.map((usage) => EXTENDED_USAGES[usage]);
   return [
     new x509.KeyUsagesExtension(usages, true),
     new x509.ExtendedKeyUsageExtension(extendedUsages),

@@ -74,6 +74,7 @@ async function profileKey(pem: string, crt?: string): Promise<Profile> {
 const KEY_NAMES: Readonly<Record<KeyKind, string>> = {
   "ed25519": "Ed25519",
   "ecdsa-p256": "ECDSA-P-256",
+  "ecdsa-p384": "ECDSA-P-384",
   "rsa-4096": "RSA-4096",
 };
 
