@@ -22,6 +22,7 @@ import { dialFrom, keepJoined } from "./network/join.ts";
 import type { MachineCore, Quirks } from "./machine_core.ts";
 import { createCore, type MachineOptions } from "./machine_options.ts";
 import { publishHostname } from "./network/network.ts";
+import { isWaitingForEtcd } from "./etcd/membership.ts";
 import { selectBootDevice } from "./boot/network_boot.ts";
 import { requestReboot } from "./boot/power.ts";
 import { runSequences } from "./boot/sequences.ts";
@@ -41,7 +42,9 @@ export interface MachineView {
   readonly version: string;
   readonly clusterName: string;
   readonly isControlPlane: boolean;
-  /** Service states by ID. etcd is `Preparing` while it waits to be bootstrapped. */
+  /** A control plane waits for a bootstrap, or for an etcd to join. */
+  readonly isWaitingForEtcd: boolean;
+  /** Service states by ID. */
   readonly services: Readonly<Record<string, ServiceState>>;
   /** The static pods that serve. Talos's readiness can be ahead of this list, or behind it. */
   readonly servingPods: readonly string[];
@@ -188,6 +191,7 @@ class Machine implements EmulatedMachine {
       version: boot?.version ?? "",
       clusterName: facts?.clusterName ?? "",
       isControlPlane: facts?.machineType === "controlplane",
+      isWaitingForEtcd: boot !== undefined && isWaitingForEtcd(boot),
       services: Object.fromEntries([...boot?.services ?? []].map(([id, { state }]) => [id, state])),
       servingPods: [...boot?.kubernetes.pods.values() ?? []].filter(({ isServing }) => isServing)
         .map(({ name }) => name).sort(),
@@ -216,6 +220,7 @@ class Machine implements EmulatedMachine {
 
   rename(hostname: string): void {
     if (this.#boot !== undefined) publishHostname(this.#boot, hostname);
+    this.#core.changed.fire();
   }
 
   renumber(address: string): void {

@@ -128,7 +128,7 @@ export async function startStandaloneCluster(
 
 async function bootstrap(machines: readonly EmulatedMachine[]): Promise<void> {
   const signal = AbortSignal.timeout(START_TIMEOUT_MS);
-  await machines[0]?.until(({ services }) => services.etcd === "Preparing", signal);
+  await machines[0]?.until(({ isWaitingForEtcd }) => isWaitingForEtcd, signal);
   machines[0]?.bootstrap();
   for (const machine of machines) {
     await machine.until(

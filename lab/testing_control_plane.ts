@@ -91,7 +91,7 @@ export async function withControlPlanes(
       await (await maintenanceApi(server, machine)).applyConfiguration({
         data: configWith(patches),
       });
-      await reach(machine, ({ services }) => services.etcd === "Preparing");
+      await reach(machine, ({ isWaitingForEtcd }) => isWaitingForEtcd);
     }
     const [[first], [world]] = [all, [...shared.clusters().values()]];
     assert.ok(first !== undefined && world !== undefined);
@@ -106,7 +106,10 @@ export async function withControlPlanes(
       untilAny(signals, condition, AbortSignal.timeout(DEADLINE_MS));
     if (bootstraps) {
       await (await first.api()).bootstrap({});
-      await until(() => machines.every((machine) => machine.view().stage === "running"));
+      await until(() =>
+        machines.every((machine) => machine.view().stage === "running") &&
+        [...world.machines].every((peer) => peer.isHealthy("etcd"))
+      );
     }
     await run({ first, all, cluster, world, until });
   });

@@ -104,7 +104,7 @@ export async function configure(
   const maintenance = await maintenanceApi(server, machine);
   const data = encode(cluster.config("controlplane"));
   await maintenance.applyConfiguration({ data, mode: Mode.AUTO });
-  await reach(machine, ({ services }) => services.etcd !== undefined);
+  await reach(machine, (view) => view.isWaitingForEtcd || view.services.etcd !== undefined);
   return await configuredApi(server, machine, cluster);
 }
 

@@ -34,6 +34,11 @@ export function defaultEtcdVersion(version: string): string {
   return { 13: "3.6.12", 12: "3.6.11", 11: "3.6.5", 10: "3.5.26" }[minor] ?? "3.5.21";
 }
 
+/** From Talos 1.15 on, controllers start and restart etcd, and the boot does not wait for it. */
+export function hasEtcdControllers(version: string): boolean {
+  return talosMinor(version) >= 15;
+}
+
 /** Talos 1.11 added the EtcdDowngrade calls. */
 export function hasEtcdDowngradeCalls(version: string): boolean {
   return talosMinor(version) >= 11;

@@ -12,9 +12,12 @@ import { systemClock } from "../lib/base/clock.ts";
 import { CodedError, codeOf } from "../lib/base/errors.ts";
 import { withStallTimeout } from "../lib/base/stall.ts";
 import type { Data } from "../proto/gen/talos/common_pb.ts";
+import { EtcdMembershipPhase as Phase } from "../proto/gen/talos/resource/enums_pb.ts";
+import type { MembershipStatusSpec } from "../proto/gen/talos/resource/etcd_pb.ts";
 import type { TalosApi } from "./api.ts";
 import type { ClearedTarget, TalosTarget } from "./target.ts";
 import type { OpenDedicatedSession } from "./dedicated_session.ts";
+import { readMembership } from "./etcd_lifecycle.ts";
 import { readAlarms } from "./etcd_upkeep.ts";
 import { clusterVolumes } from "./volumes.ts";
 
@@ -40,6 +43,10 @@ export interface EtcdObservation {
    */
   readonly state: "data" | "empty" | "starting" | "stopped";
   readonly member?: RunningMember | undefined;
+  /** The version of Talos that the machine runs, such as `v1.15.0`. */
+  readonly talosVersion?: string | undefined;
+  /** The machine reports an EtcdMembershipStatus. */
+  readonly hasMembershipStatus?: boolean;
 }
 
 type Call<T, Target = TalosTarget> = (target: Target, signal: AbortSignal) => T;
@@ -82,13 +89,22 @@ export function createEtcdDiskApi(
   return {
     inspect: async (target, signal, connectTimeoutMs) => {
       using session = await visit(target, signal, connectTimeoutMs);
-      const { messages } = await session.machine.serviceList({}, { signal, timeoutMs });
-      const service = messages[0]?.services.find(({ id }) => id === "etcd")?.state;
+      const deadline = { signal, timeoutMs };
+      const [version, services, membership] = await Promise.all([
+        session.machine.version({}, deadline),
+        session.machine.serviceList({}, deadline),
+        readMembership(session.state, deadline),
+      ]);
+      const known = {
+        talosVersion: version.messages[0]?.version?.tag,
+        hasMembershipStatus: membership !== undefined,
+      };
       if (!await talos.hasEtcdData(target, { signal })) {
-        if (service === "Finished") return { state: "stopped" };
-        return { state: service === "Preparing" ? "empty" : "starting" };
+        const service = services.messages[0]?.services.find(({ id }) => id === "etcd")?.state;
+        return { ...known, state: stateWithoutData(membership, service) };
       }
       return {
+        ...known,
         state: "data",
         member: await readMemberStatus(session, signal).catch(() => undefined),
       };
@@ -103,7 +119,11 @@ export function createEtcdDiskApi(
       using session = await visit(target, signal);
       await upload(session, snapshot, signal);
       await session.machine.bootstrap({ recoverEtcd: true }, { signal, timeoutMs });
-      await waitUntilStarted(() => talos.hasEtcdData(target, { signal }), signal);
+      if (await waitUntilStarted(() => talos.hasEtcdData(target, { signal }), signal)) return;
+      // Talos accepts the request before it reads the snapshot.
+      const { error = "" } = await readMembership(session.state, { signal, timeoutMs }) ?? {};
+      if (error === "") return;
+      throw new CodedError("unavailable", `etcd has not started from the snapshot yet: ${error}`);
     },
     leave: (target, signal) => talos.etcdLeave(target, { signal }),
     wipe: async (target, signal) => {
@@ -130,6 +150,24 @@ export function createEtcdDiskApi(
 }
 
 type Session = Awaited<ReturnType<OpenDedicatedSession>>;
+
+/**
+ * Talos 1.15 has no etcd service while it waits, and has one in `Preparing` once it has decided to
+ * start etcd. So the service counts only where there is no membership status.
+ */
+function stateWithoutData(
+  membership: MembershipStatusSpec | undefined,
+  service: string | undefined,
+): EtcdObservation["state"] {
+  if (membership === undefined) {
+    if (service === "Finished") return "stopped";
+    return service === "Preparing" ? "empty" : "starting";
+  }
+  const { phase, memberId } = membership;
+  if (phase === Phase.MEMBERSHIP_PHASE_LEFT) return "stopped";
+  // With a member ID, Talos is still removing an interrupted learner, and refuses a bootstrap.
+  return phase === Phase.MEMBERSHIP_PHASE_JOINING && memberId === "" ? "empty" : "starting";
+}
 
 async function readMemberStatus(
   { machine }: Session,
@@ -226,7 +264,11 @@ async function upload(
 async function waitUntilStarted(
   hasBegun: () => Promise<boolean>,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<boolean> {
   const endMs = performance.now() + START_TIMEOUT_MS;
-  while (!await hasBegun() && performance.now() < endMs) await systemClock.sleep(POLL_MS, signal);
+  while (!await hasBegun()) {
+    if (performance.now() >= endMs) return false;
+    await systemClock.sleep(POLL_MS, signal);
+  }
+  return true;
 }

@@ -12,7 +12,9 @@ import type { BootstrapRequest, MachineService } from "../../proto/gen/talos/mac
 import type { Handlers } from "../../lib/rpc/grpc/service.ts";
 import { type Boot, clusterIdOf } from "../boot/boot.ts";
 import type { Upload } from "../etcd/content.ts";
-import { bootstrapEtcd, ownEtcd } from "../etcd/member.ts";
+import { bootstrapEtcd, checkBootstrap, ownEtcd } from "../etcd/member.ts";
+import { isWaitingForEtcd, setMembership } from "../etcd/membership.ts";
+import { hasEtcdControllers } from "../versions.ts";
 import { setService } from "../boot/status.ts";
 import type { ClusterWorld } from "../world.ts";
 
@@ -47,7 +49,7 @@ export function snapshotHandlers(boot: Boot): Partial<Handlers<typeof MachineSer
       for await (const bytes of tar.pipeThrough(new CompressionStream("gzip"))) yield { bytes };
     },
     etcdRecover: async (messages) => {
-      requireWaiting(boot);
+      if (!hasEtcdControllers(boot.version)) requireWaiting(boot);
       uploads.delete(boot);
       uploads.set(boot, await clusterOf(boot).content.receive(messages));
       return { messages: [{}] };
@@ -66,20 +68,24 @@ function clusterOf(boot: Boot): ClusterWorld {
 }
 
 function requireWaiting(boot: Boot): void {
-  if (boot.services.get("etcd")?.state === "Preparing") return;
+  if (isWaitingForEtcd(boot)) return;
   throw new CodedError("failedPrecondition", "etcd service is not ready for recovery yet");
 }
 
 async function recover(boot: Boot, { recoverSkipHashCheck }: BootstrapRequest): Promise<void> {
-  requireWaiting(boot);
+  const hasControllers = hasEtcdControllers(boot.version);
+  if (hasControllers) checkBootstrap(boot);
+  else requireWaiting(boot);
   const upload = uploads.get(boot);
-  if (upload === undefined) {
+  if (upload === undefined && !hasControllers) {
     throw new CodedError("failedPrecondition", "no etcd snapshot was uploaded");
   }
   uploads.delete(boot);
-  if (!upload.isDatabase || !upload.hasChecksum && !recoverSkipHashCheck) {
+  if (!upload?.isDatabase || !upload.hasChecksum && !recoverSkipHashCheck) {
     // Talos acknowledges the call before it reads the snapshot.
-    return setService(boot, "etcd", "Failed", "the snapshot cannot be restored");
+    return hasControllers
+      ? setMembership(boot, "joining", "failed to recover etcd from the snapshot: invalid database")
+      : setService(boot, "etcd", "Failed", "the snapshot cannot be restored");
   }
   const { etcd } = clusterOf(boot);
   if (etcd.members().some(({ id }) => etcd.isRunning(id))) {

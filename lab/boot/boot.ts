@@ -44,6 +44,9 @@ export type BootEnd = "reboot" | "off";
 /** The states of a service. */
 export type ServiceState = "Preparing" | "Waiting" | "Running" | "Stopping" | "Finished" | "Failed";
 
+/** The phases of a machine's membership in etcd that last, on Talos 1.15 and later. */
+export type EtcdPhase = "joining" | "learner" | "member" | "left";
+
 /** The result of a service's health check; unknown before the first check. */
 export type ServiceHealth = "healthy" | "unhealthy" | "unknown";
 
@@ -124,6 +127,8 @@ export interface Boot {
   readonly discoveredApiServers: Map<string, DiscoveredMember["apiServers"]>;
   /** Talos regards itself as installed once it has seen a META partition, even after a wipe. */
   hasSeenMeta?: boolean;
+  /** Absent on workers, before Talos 1.15, and until the services start. */
+  etcdPhase?: EtcdPhase;
   stage: MachineStage;
   /** The active configuration. A partial one leaves the machine in maintenance mode. */
   config: MachineConfig | undefined;

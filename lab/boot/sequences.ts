@@ -25,6 +25,7 @@ import { failsToBoot } from "./boot_entries.ts";
 import { readEarlyConfig } from "./early_config.ts";
 import { prepareState, prepareVolumes, unlockState } from "./encryption.ts";
 import { serveEtcdClients } from "../etcd/client_port.ts";
+import { runEtcdControllers } from "../etcd/controllers.ts";
 import { runEtcd } from "../etcd/member.ts";
 import { stableHostname } from "../hardware.ts";
 import { failsAt, pullInstaller } from "../images/installer_image.ts";
@@ -46,7 +47,7 @@ import { afterTimeSync, synchronizeTime } from "../network/time.ts";
 import { runRealNode } from "../node/node.ts";
 import { requiredServices, setService, setStage } from "./status.ts";
 import { REAL_MS, scaled } from "./timing.ts";
-import { isRecentTalos } from "../versions.ts";
+import { hasEtcdControllers, isRecentTalos } from "../versions.ts";
 import { provisionVolumes, publishSystemDisk } from "../resources/volumes.ts";
 import { untilAny } from "../signal.ts";
 import { pullAgain } from "../images/workload_images.ts";
@@ -201,7 +202,8 @@ async function startServices(boot: Boot, spawn: Spawn): Promise<void> {
   if (isControlPlane(boot)) {
     const startTrustd = () => setService(boot, "trustd", "Running", "Health check successful");
     spawn("trustd", () => afterTimeSync(boot, "trustd", startTrustd));
-    spawn("etcd", () => afterTimeSync(boot, "etcd", () => runEtcd(boot, cluster)));
+    if (hasEtcdControllers(boot.version)) spawn("etcd", () => runEtcdControllers(boot, cluster));
+    else spawn("etcd", () => afterTimeSync(boot, "etcd", () => runEtcd(boot, cluster)));
     spawn("etcd clients", () => serveEtcdClients(boot));
     spawn("static pod manifests", () => pollManifests(boot));
     for (const name of CONTROL_PLANE_PODS) spawn(name, () => runStaticPod(boot, name));
@@ -223,7 +225,7 @@ async function startServices(boot: Boot, spawn: Spawn): Promise<void> {
   const isUp = (): boolean =>
     requiredServices(boot).every((id) =>
       boot.services.get(id)?.health === "healthy" ||
-      id === "etcd" && core.quirks.runsWithoutEtcd
+      id === "etcd" && (core.quirks.runsWithoutEtcd || hasEtcdControllers(boot.version))
     );
   await startExtensionServices(boot, extensionsOf(boot));
   await core.changed.until(isUp, signal);

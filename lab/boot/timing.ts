@@ -23,6 +23,8 @@ export const REAL_MS = {
   etcdFirstHealthCheck: 5_000,
   etcdHealthPeriod: 20_000,
   etcdHealthTimeout: 15_000,
+  /** How long Talos 1.15 keeps the static pods while etcd is not healthy. */
+  etcdGrace: 30_000,
   /** How often an etcd member compares its storage version with the cluster version. */
   etcdVersionPeriod: 4_000,
   /** How often the kubelet fetches the static pod manifests from Talos. */

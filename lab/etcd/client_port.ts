@@ -2,7 +2,6 @@
 
 /** Serves a member's client port in the tunnel, as far as a compaction needs it. @module */
 
-import { asTree } from "../../adapters/kubernetes/objects.ts";
 import { CodedError } from "../../lib/base/errors.ts";
 import { implementService } from "../../lib/rpc/grpc/service.ts";
 import { createRpcServer } from "../../lib/rpc/server.ts";
@@ -13,23 +12,22 @@ import { wrapTlsServer } from "../../lib/rpc/stream/tls.ts";
 import { KV } from "../../proto/gen/etcd/etcd_pb.ts";
 import { issueMachineServerCertificate } from "../../talos/config/secrets/certificates.ts";
 import type { Boot } from "../boot/boot.ts";
-import { sectionOf } from "../kubernetes/components.ts";
 import { countCall } from "../machine_core.ts";
 import { blocksServer } from "../network/server_access.ts";
+import { hasEtcdControllers } from "../versions.ts";
 import { ownEtcd } from "./member.ts";
+import { listensEverywhere } from "./service_spec.ts";
 
 const CLIENT_PORT = 2379;
-
-/** With one of these fields, etcd listens only on routed addresses, which exclude the tunnel's. */
-const SUBNET_FIELDS = ["listenSubnets", "advertisedSubnets", "subnet"];
 
 /** Accepts clients until power-off. */
 export async function serveEtcdClients(boot: Boot): Promise<void> {
   const { core, signal } = boot;
-  const settings = asTree(sectionOf(boot, "etcd"));
-  if (SUBNET_FIELDS.some((field) => `${settings[field] ?? ""}` !== "")) return;
+  const listenedAtBoot = listensEverywhere(boot);
+  const isListening = (): boolean =>
+    hasEtcdControllers(boot.version) ? listensEverywhere(boot) : listenedAtBoot;
   while (!signal.aborted) {
-    await core.changed.until(() => boot.tunnel !== undefined, signal);
+    await core.changed.until(() => boot.tunnel !== undefined && isListening(), signal);
     const { tunnel } = boot;
     if (tunnel === undefined) continue;
     const listener = await tunnel.net.listen(CLIENT_PORT);
@@ -51,7 +49,7 @@ export async function serveEtcdClients(boot: Boot): Promise<void> {
       }
     })();
     try {
-      await core.changed.until(() => boot.tunnel !== tunnel, signal);
+      await core.changed.until(() => boot.tunnel !== tunnel || !isListening(), signal);
     } finally {
       listener.close();
       for (const stream of open) stream.close();

@@ -20,8 +20,10 @@ import { admits } from "../network/firewall.ts";
 import { publishEtcdMember } from "../network/network.ts";
 import { setService } from "../boot/status.ts";
 import { msToNextTick, pause, REAL_MS, scaled, waitUpTo } from "../boot/timing.ts";
-import { defaultEtcdImage, pullMissing } from "../images/workload_images.ts";
-import { defaultEtcdVersion } from "../versions.ts";
+import { pullMissing } from "../images/workload_images.ts";
+import { defaultEtcdVersion, hasEtcdControllers } from "../versions.ts";
+import { isWaitingForEtcd, setMembership } from "./membership.ts";
+import { etcdImageOf } from "./service_spec.ts";
 import type { ClusterWorld } from "../world.ts";
 
 /** Attempts to join that etcd refused because it has a learner are counted under this name. */
@@ -30,53 +32,75 @@ export const REFUSED_JOIN = "refused etcd join";
 const REMOVED = "the member has been permanently removed";
 const NO_QUORUM = "Health check failed: context deadline exceeded";
 
-/** Runs etcd until the machine loses power or the member leaves. */
+/** Runs etcd on Talos 1.14 and earlier, where applying a configuration never restarts it. */
 export async function runEtcd(boot: Boot, cluster: ClusterWorld): Promise<void> {
-  const { core, signal } = boot;
-  const { etcd } = cluster;
   setService(boot, "etcd", "Preparing", "Running pre state");
-  const image = asText(sectionOf(boot, "etcd").image) || defaultEtcdImage(boot.version);
-  while (core.pullsImages && !await pullMissing(boot, image)) {
+  const image = etcdImageOf(boot);
+  while (boot.core.pullsImages && !await pullMissing(boot, image)) {
     await pause(boot, scaled(boot, REAL_MS.firstBackOff));
   }
-  while (core.disk.etcdMemberId === undefined) {
-    // Wait until etcd is bootstrapped, on this machine or on another control plane.
+  const id = await becomeMember(boot, cluster);
+  if (id !== undefined) await runEtcdProcess(boot, cluster, id, () => false);
+}
+
+/**
+ * Waits until etcd is bootstrapped, on this machine or on another control plane, and joins it. Returns
+ * the member ID, or `undefined` if the machine was told to leave first.
+ */
+export async function becomeMember(boot: Boot, cluster: ClusterWorld): Promise<bigint | undefined> {
+  const { core, signal } = boot;
+  const { etcd } = cluster;
+  const isDecided = (): boolean =>
+    core.disk.etcdMemberId !== undefined || boot.etcdPhase === "left";
+  while (!isDecided()) {
     await cluster.changed.until(
-      () => core.disk.etcdMemberId !== undefined || etcd.isBootstrapped() && etcd.hasQuorum(),
+      () => isDecided() || etcd.isBootstrapped() && etcd.hasQuorum(),
       signal,
     );
     await pause(boot, core.pace.serviceMs);
     try {
-      core.disk.etcdMemberId ??= etcd.join(applicantOf(boot)).id;
+      if (!isDecided()) core.disk.etcdMemberId = etcd.join(applicantOf(boot)).id;
     } catch (error) {
       if (codeOf(error) === "failedPrecondition") countCall(core, REFUSED_JOIN);
       boot.kernelLog.write("warn", `[talos] error adding member: ${formatError(error)}`);
     }
   }
-  const id = core.disk.etcdMemberId;
-  // Talos reads these settings only here: applying a configuration never restarts etcd.
+  return core.disk.etcdMemberId;
+}
+
+/** Runs a member with the settings of this moment, until it leaves or Talos has stopped it. */
+export async function runEtcdProcess(
+  boot: Boot,
+  cluster: ClusterWorld,
+  id: bigint,
+  isStopped: () => boolean,
+): Promise<void> {
+  const { core } = boot;
+  const { etcd } = cluster;
   const version = etcdVersionOf(boot);
   const extraArgs = asTree(sectionOf(boot, "etcd").extraArgs);
   const flags = Object.keys(extraArgs);
   const error = flagError("etcd", version, flags) ?? etcd.versionError(id, version);
   if (error !== undefined) {
     etcd.stop(id);
-    return await crashLoop(boot, "etcd", error, () => false);
+    return await crashLoop(boot, "etcd", error, isStopped);
   }
   while (isFirewalled(boot, cluster)) {
     setService(boot, "etcd", "Running", NO_QUORUM, { health: "unhealthy" });
-    await pause(boot, scaled(boot, REAL_MS.firstBackOff));
+    if (await waitUpTo(boot, scaled(boot, REAL_MS.firstBackOff), isStopped)) return;
   }
   const quotaBytes = Number(extraArgs["quota-backend-bytes"]) || DEFAULT_QUOTA_BYTES;
   cluster.databases.start(id, core.hardware.uuid, quotaBytes < 0 ? Infinity : quotaBytes);
   await cluster.realDatabases?.start(id, core.hardware.uuid, quotaBytes);
+  if (isStopped()) return;
   etcd.listenAt(id, applicantOf(boot));
   if (!etcd.start(id, version)) return setService(boot, "etcd", "Failed", REMOVED);
   try {
     await superviseMember(boot, cluster, id);
     publishEtcdMember(boot, undefined);
-    if (core.disk.etcdMemberId !== undefined) setService(boot, "etcd", "Failed", REMOVED);
-    else setService(boot, "etcd", "Finished", "Service finished successfully");
+    if (core.disk.etcdMemberId === undefined) {
+      setService(boot, "etcd", "Finished", "Service finished successfully");
+    } else if (!isStopped()) setService(boot, "etcd", "Failed", REMOVED);
   } finally {
     etcd.stop(id);
   }
@@ -109,7 +133,10 @@ async function superviseMember(boot: Boot, cluster: ClusterWorld, id: bigint): P
   if (await stopsWithin(scaled(boot, REAL_MS.etcdFirstHealthCheck))) return;
   while (!hasStopped()) {
     const isHealthy = etcd.hasQuorum();
-    if (isHealthy && etcd.status(id).isLearner) etcd.promote(id);
+    if (isHealthy && etcd.status(id).isLearner) {
+      etcd.promote(id);
+      setMembership(boot, "member");
+    }
     if (isHealthy) etcd.migrateStorage(id);
     // Talos publishes the member ID only while the member is healthy.
     publishEtcdMember(boot, isHealthy ? id : undefined);
@@ -154,11 +181,11 @@ function applicantOf({ core, hostname }: Boot): EtcdApplicant {
 }
 
 /**
- * Bootstraps a new etcd cluster on this machine.
+ * Checks that a machine accepts a bootstrap.
  *
  * @throws CodedError `failedPrecondition`, `invalidArgument`, or `alreadyExists` if etcd has data.
  */
-export function bootstrapEtcd(boot: Boot): void {
+export function checkBootstrap(boot: Boot): void {
   const { core } = boot;
   const facts = boot.config?.isComplete === true ? boot.config.facts : undefined;
   if (facts === undefined) {
@@ -177,11 +204,24 @@ export function bootstrapEtcd(boot: Boot): void {
   if (core.disk.etcdMemberId !== undefined) {
     throw new CodedError("alreadyExists", "etcd data directory is not empty");
   }
-  if (boot.services.get("etcd")?.state !== "Preparing") {
+  if (boot.etcdPhase === "left") {
+    throw new CodedError(
+      "failedPrecondition",
+      "etcd member left the cluster, the machine should be rebooted to join the cluster back",
+    );
+  }
+  if (!isWaitingForEtcd(boot)) {
     throw new CodedError("failedPrecondition", "etcd service is not ready to be bootstrapped");
   }
-  const cluster = core.world.cluster(facts.clusterId ?? "");
+}
+
+/** Bootstraps a new etcd cluster on this machine. Throws like {@linkcode checkBootstrap}. */
+export function bootstrapEtcd(boot: Boot): void {
+  checkBootstrap(boot);
+  const { core } = boot;
+  const cluster = core.world.cluster(clusterIdOf(boot) ?? "");
   core.disk.etcdMemberId = cluster.etcd.bootstrap(applicantOf(boot)).id;
+  setMembership(boot, "member");
   // Talos answers before it starts the service.
   cluster.etcd.stop(core.disk.etcdMemberId);
 }
@@ -202,6 +242,9 @@ export function ownEtcd(boot: Boot): { readonly cluster: ClusterWorld; readonly 
 
 /** Removes this machine's etcd member and deletes its data. */
 export function leaveEtcd(boot: Boot): void {
+  if (hasEtcdControllers(boot.version) && boot.core.disk.etcdMemberId === undefined) {
+    return setMembership(boot, "left");
+  }
   const { cluster, id } = ownEtcd(boot);
   cluster.etcd.forfeit(id);
   delete boot.core.disk.etcdMemberId;
@@ -211,4 +254,5 @@ export function leaveEtcd(boot: Boot): void {
     boot.core.disk.etcdMemberId = id;
     throw error;
   }
+  setMembership(boot, "left");
 }

@@ -64,7 +64,7 @@ const SECTIONS = {
   "kube-controller-manager": ["KubeControllerManagerConfig", "cluster", "controllerManager"],
   "kube-scheduler": ["KubeSchedulerConfig", "cluster", "scheduler"],
   kubelet: ["KubeletConfig", "machine", "kubelet"],
-  etcd: ["EtcdConfig", "cluster", "etcd"],
+  etcd: ["EtcdMemberConfig", "cluster", "etcd"],
 } as const;
 
 /** All settings of a component in the active configuration. */

@@ -21,8 +21,9 @@ import {
 } from "../../proto/gen/talos/resource/k8s_pb.ts";
 import { type Boot, isControlPlane } from "../boot/boot.ts";
 import { encodeSpec } from "../resources/resource_store.ts";
-import { pause, REAL_MS, scaled } from "../boot/timing.ts";
-import { isRecentTalos } from "../versions.ts";
+import { pause, REAL_MS, scaled, waitUpTo } from "../boot/timing.ts";
+import { publishEtcdConfig } from "../etcd/service_spec.ts";
+import { hasEtcdControllers, isRecentTalos } from "../versions.ts";
 import type { ClusterWorld } from "../world.ts";
 import { CNI } from "./cni.ts";
 import { componentOf, publishManifests, sectionOf } from "./components.ts";
@@ -52,16 +53,25 @@ const CONFIG_TYPES = {
 /** Renders the specs again after each change of the configuration or etcd, until power-off. */
 export async function renderSpecs(boot: Boot, cluster: ClusterWorld): Promise<void> {
   const etcd = () => boot.services.get("etcd");
+  let graceEndsMs: number | undefined;
   for (;;) {
     const [config, service] = [boot.config, etcd()];
+    const nowMs = boot.core.clock.nowMs();
+    const hasGrace = hasEtcdControllers(boot.version) && service?.health !== "healthy" &&
+      boot.etcdPhase !== "left" && boot.kubernetes.manifests.size > 0;
+    graceEndsMs = hasGrace ? graceEndsMs ?? nowMs + scaled(boot, REAL_MS.etcdGrace) : undefined;
+    const graceMs = (graceEndsMs ?? nowMs) - nowMs;
     renderKubeletSpec(boot);
     if (isControlPlane(boot)) {
-      renderStaticPods(boot);
+      publishEtcdConfig(boot);
+      renderStaticPods(boot, graceMs > 0);
       publishManifests(boot, cluster);
       deployCni(boot, cluster);
     }
     boot.core.changed.fire();
-    await boot.core.changed.until(() => boot.config !== config || etcd() !== service, boot.signal);
+    const hasChanged = (): boolean => boot.config !== config || etcd() !== service;
+    if (graceMs > 0) await waitUpTo(boot, graceMs, hasChanged);
+    else await boot.core.changed.until(hasChanged, boot.signal);
     await pause(boot, scaled(boot, REAL_MS.reconcile));
   }
 }
@@ -128,20 +138,25 @@ function renderKubeletSpec(boot: Boot): void {
   );
 }
 
-/** Talos renders the pods while etcd is healthy, and removes them while etcd does not run. */
-function renderStaticPods(boot: Boot): void {
+/**
+ * Talos renders the pods while etcd is healthy, and removes them while etcd does not run. From 1.15
+ * on they outlast a short failure of etcd.
+ */
+function renderStaticPods(boot: Boot, isInGracePeriod: boolean): void {
   const secretsVersion = publishSecretsStatus(boot);
   const versions = CONTROL_PLANE_PODS.map((name) => [name, publishPodConfig(boot, name)] as const);
   const denied = reportDeniedFlags(boot);
   renderPodFiles(boot);
   const { podFilesVersion } = boot.kubernetes;
   const etcd = boot.services.get("etcd");
-  if (etcd?.state === "Running" && etcd.health !== "healthy") return;
+  const isUnhealthy = etcd?.state === "Running" && etcd.health !== "healthy";
+  if (isUnhealthy && !hasEtcdControllers(boot.version)) return;
+  const hasEtcd = isInGracePeriod || etcd?.state === "Running" && !isUnhealthy;
   const before = boot.kubernetes.manifests;
   const after = new Map<PodName, PodManifest>();
   for (const [name, version] of versions) {
     const { image, flags, isDisabled } = componentOf(boot, name);
-    if (etcd?.state !== "Running" || isDisabled || podFilesVersion === undefined) {
+    if (!hasEtcd || isDisabled || podFilesVersion === undefined) {
       boot.resources.remove(STATIC_POD, name);
       continue;
     }

@@ -15,7 +15,7 @@ import {
   ResourceDefinitionSpecSchema,
 } from "../../proto/gen/cosi/meta_pb.ts";
 import { writeYaml } from "../../lib/lang/yaml/write.ts";
-import { isRecentTalos } from "../versions.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
 
 /** One type as a machine serves it. */
 export interface MachineKind {
@@ -23,11 +23,11 @@ export interface MachineKind {
   readonly type: string;
   /** Only an administrator may read it. */
   readonly sensitive: boolean;
-  /** The type exists only from Talos 1.14 on. */
-  readonly recent: boolean;
+  /** The first minor version of Talos that has the type; 0 if all have it. */
+  readonly since: number;
 }
 
-// By namespace; "!" marks a sensitive type and "+" one that Talos 1.13 does not have.
+// By namespace; "!" marks a sensitive type, "+" one that is new in Talos 1.14, and "++" in 1.15.
 const TYPES: Readonly<Record<string, string>> = {
   cluster: `
     Affiliates.cluster.talos.dev Identities.cluster.talos.dev Infos.cluster.talos.dev
@@ -58,7 +58,10 @@ const TYPES: Readonly<Record<string, string>> = {
   `,
   etcd: `
     EtcdConfigs.etcd.talos.dev EtcdMembers.etcd.talos.dev EtcdSpecs.etcd.talos.dev
-    PKIStatuses.etcd.talos.dev
+    PKIStatuses.etcd.talos.dev EtcdBootstrapRequests.etcd.talos.dev++
+    EtcdLaunchSpecs.etcd.talos.dev++ EtcdLeaveRequests.etcd.talos.dev++
+    EtcdMembershipSpecs.etcd.talos.dev++ EtcdMembershipStatuses.etcd.talos.dev++
+    EtcdServiceSpecs.etcd.talos.dev++
   `,
   files: `
     EtcFileSpecs.files.talos.dev! EtcFileStatuses.files.talos.dev
@@ -165,7 +168,7 @@ export const MACHINE_KINDS: ReadonlyMap<string, MachineKind> = new Map(
         namespace,
         type,
         sensitive: marks.includes("!"),
-        recent: marks.includes("+"),
+        since: marks.includes("++") ? 15 : marks.includes("+") ? 14 : 0,
       }];
     })
   ),
@@ -185,6 +188,7 @@ export const RESOURCE_DEFINITION = "ResourceDefinitions.meta.cosi.dev";
 const DISPLAY: Readonly<Record<string, readonly [aliases: string, columns: string]>> = {
   AddressStatuses: ["address addresses", "address linkName"],
   Disks: ["", "pretty_size transport"],
+  EtcdMembershipStatuses: ["", "phase memberID error"],
   ExtensionStatuses: ["extensions", "metadata.name metadata.version"],
   HostnameStatuses: ["hostname", "hostname domainname"],
   KernelCmdlines: ["cmdline", "cmdline"],
@@ -198,23 +202,23 @@ const DISPLAY: Readonly<Record<string, readonly [aliases: string, columns: strin
   Services: ["svc", "running healthy"],
 };
 
-const definitions = new Map<boolean, readonly RawResource[]>();
+const definitions = new Map<number, readonly RawResource[]>();
 
 /** The type of this name, when Talos of this version has it. */
 export function findMachineKind(type: string, version: string): MachineKind | undefined {
   const kind = MACHINE_KINDS.get(type);
-  return kind !== undefined && (!kind.recent || isRecentTalos(version)) ? kind : undefined;
+  return kind !== undefined && kind.since <= talosMinor(version) ? kind : undefined;
 }
 
 /** The ResourceDefinitions of a Talos version. They are cached and shared by all machines. */
 export function resourceDefinitions(version: string): readonly RawResource[] {
-  const isRecent = isRecentTalos(version);
-  const known = definitions.get(isRecent);
+  const minor = talosMinor(version);
+  const known = definitions.get(minor);
   if (known !== undefined) return known;
-  const own = { namespace: "meta", type: RESOURCE_DEFINITION, sensitive: false, recent: false };
-  const made = [own, ...MACHINE_KINDS.values()].filter(({ recent }) => isRecent || !recent)
+  const own = { namespace: "meta", type: RESOURCE_DEFINITION, sensitive: false, since: 0 };
+  const made = [own, ...MACHINE_KINDS.values()].filter(({ since }) => since <= minor)
     .map(definitionOf);
-  definitions.set(isRecent, made);
+  definitions.set(minor, made);
   return made;
 }
 
