@@ -4,13 +4,16 @@
  * Runs the static checks of the whole repository, then the default test suite. The other test suites
  * have tasks of their own; only `.ci/run` runs them all.
  *
- * Usage: `ok.ts [--no-test] [--verbose]`. The static checks run in parallel, one per core. The output
+ * Usage: `ok.ts [--no-test] [--verbose] [--report]`. `--report` stores a JUnit report for
+ * `test_shards.ts`. The static checks run in parallel, one per core. The output
  * of a step is shown only when it fails. The last line is `N passed, N failed`, counted in steps.
  *
  * @module
  */
 
 import { join } from "node:path";
+import type { TestCase } from "./test_report.ts";
+import { readCommit, saveReport, STATIC_CHECKS } from "./test_shards.ts";
 import { ROOT } from "./tree.ts";
 
 /** One check: the arguments of a `deno` command. */
@@ -164,12 +167,21 @@ export function renderResult(
   ].join("\n");
 }
 
+function asTestCase({ step: { name }, code, output, seconds }: StepResult): TestCase {
+  return { name, seconds, outcome: code === 0 ? "passed" : "failed", message: output };
+}
+
 if (import.meta.main) {
+  const commit = Deno.args.includes("--report") ? await readCommit() : undefined;
   const verbose = Deno.args.includes("--verbose");
   const report = (result: StepResult): void => console.log(renderResult(result, verbose));
   const start = performance.now();
   const results = await runSteps(CHECKS, navigator.hardwareConcurrency, report);
   if (!Deno.args.includes("--no-test")) results.push(...await runSteps([TEST], 1, report));
+  if (commit !== undefined) {
+    const suite = { name: STATIC_CHECKS, cases: results.map(asTestCase) };
+    saveReport(STATIC_CHECKS, { commit, suites: [suite] });
+  }
   const failed = results.filter(({ code }) => code !== 0);
   console.log(`${((performance.now() - start) / 1000).toFixed(1)} s in all`);
   if (failed.length > 0) console.log(`failed: ${failed.map(({ step }) => step.name).join(", ")}`);

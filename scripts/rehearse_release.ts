@@ -6,7 +6,8 @@
  *
  * Usage: `rehearse_release.ts [--out FOLDER] [--tag TAG] [--source-url URL] [--way compile|pack]`.
  * It writes `release/` and `notes.md` into the folder, by default a temporary one. `--tag` also
- * requires that `set_version.ts` has prepared this commit. `release.ts` explains the other options.
+ * requires that `set_version.ts` has prepared this commit, and that every shard of the run `release`
+ * is green on it. `release.ts` explains the other options.
  *
  * @module
  */
@@ -18,6 +19,7 @@ import { script } from "./ok.ts";
 import { findSection, getNotes, UNRELEASED, withAbsoluteLinks } from "./release/changelog.ts";
 import { runScript, runTool, withTempDir } from "./release/tool.ts";
 import { verifyRelease } from "./release/verify.ts";
+import { requireGreenShards } from "./test_shards.ts";
 import { ROOT } from "./tree.ts";
 
 /** The executable's lab, image, RPM package, first start and client. `.ci/run` has all tests. */
@@ -55,6 +57,7 @@ async function main(temporary: string): Promise<void> {
     options: { out: text, tag: text, "source-url": text, way: text },
   });
   const notes = chooseNotes(await Deno.readTextFile(join(ROOT, "CHANGELOG.md")), tag);
+  if (tag !== undefined) await requireGreenShards("release");
   await runTool("jq", ["--version"]);
   await runWithOutput(script("check_released.ts", ...tag === undefined ? [] : ["--exact"]));
   const folder = resolve(out, "release");

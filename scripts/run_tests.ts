@@ -6,7 +6,10 @@
  * Usage: `run_tests.ts [OPTIONS] [files, folders and --options=of deno test]`. Without a file or
  * folder it runs the tier `quick`.
  *
- * - `--tier=NAME,…` runs these tiers. With `full`, randomized tests get a fresh seed and more cases.
+ * - `--tier=NAME,…` runs these tiers. With `full`, randomized tests get more cases.
+ * - `--shard=NAME` runs one shard of a long run, and stores its report; see `test_shards.ts`.
+ * - `--search` runs the randomized tests with a fresh seed. No other run draws one.
+ * - `--expected-skips=FILE,…` fails each skipped test that no line of these files names.
  * - `--jobs=N`, or `DENO_JOBS`, limits how many files run at once.
  * - `--verbose` prints the output of passed tests too, as a run of one file does.
  * - `--slow` lists the slowest tests.
@@ -16,16 +19,33 @@
  * @module
  */
 
+import { randomInt } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { HEAP_FLAGS, SERVER_ENVIRONMENT } from "../lib/base/environment.ts";
 import { SEED } from "../lib/base/testing_seed.ts";
 import { sampleIdle } from "./test_idle.ts";
-import { type Job, listUnmeasured, planJobs, runJobs } from "./test_jobs.ts";
+import {
+  DURATIONS,
+  type Job,
+  listUnmeasured,
+  planJobs,
+  readDurations,
+  runJobs,
+} from "./test_jobs.ts";
 import { beginTestRun } from "./test_leftovers.ts";
-import { countTotals, parseReport, type TestCase, type Totals } from "./test_report.ts";
-import { describeTestFile, isInTiers, parseTier, type TestFile, type Tier } from "./test_tiers.ts";
+import {
+  countTotals,
+  failedCase,
+  parseReport,
+  type TestCase,
+  type Totals,
+  withExitCode,
+  withExpectedSkips,
+} from "./test_report.ts";
+import { findShard, readCommit, saveReport, type Shard } from "./test_shards.ts";
+import { isInTiers, listTestFiles, parseTier, type TestFile, type Tier } from "./test_tiers.ts";
 import { listFiles, ROOT } from "./tree.ts";
 
 /** Ends a job in which a test hangs; far above what any job takes on two busy cores, in ms. */
@@ -37,7 +57,11 @@ const WORKERS = Math.min(3 * navigator.hardwareConcurrency, 16);
 /** Without `--jobs`, this many more files run while the cores are idle. */
 const SPARE_WORKERS = 4;
 
-const DURATIONS = join(ROOT, "tests/durations.json");
+/** A report keeps this many characters from the end of a failed job's output. */
+const KEPT_OUTPUT = 200_000;
+
+/** These would make a shard run other tests than its name says. */
+const SELECTING_VARIABLES = ["BATUTA_SEED", "BATUTA_SEEDS", "BATUTA_CHANGES", "BATUTA_STEPS"];
 
 /**
  * Tests start the program hundreds of times. Without this variable each start analyzes the modules of
@@ -73,6 +97,8 @@ interface Options {
   /** The limit that the user has set. */
   readonly workers: number | undefined;
   readonly seed: number;
+  readonly shard: Shard | undefined;
+  readonly expectedSkips: readonly string[] | undefined;
   readonly flags: ReadonlySet<string>;
   readonly targets: readonly string[];
   /** The options of `deno test`. */
@@ -83,24 +109,40 @@ interface JobResult extends Totals {
   readonly job: Job;
   readonly cases: readonly TestCase[];
   readonly cpuSeconds: number;
+  /** The end of its output, if it has failed. */
+  readonly output: string | undefined;
 }
 
 function parseArguments(args: readonly string[]): Options {
   const value = (name: string): string | undefined =>
     args.findLast((arg) => arg.startsWith(`--${name}=`))?.slice(name.length + 3);
-  const own = /^--(?:(?:tier|jobs)=.*|verbose|slow|list|save-durations)$/;
+  const own =
+    /^--(?:(?:tier|jobs|shard|expected-skips)=.*|search|verbose|slow|list|save-durations)$/;
   const targets = args.filter((arg) => !arg.startsWith("-"));
-  const tiers = (value("tier") ?? (targets.length === 0 ? "quick" : undefined))
+  const isSearch = args.includes("--search");
+  const shardName = value("shard");
+  const shard = shardName === undefined ? undefined : findShard(shardName);
+  const selecting = [
+    ...args.filter((arg) => !own.test(arg) || /^--(?:tier=|search)/.test(arg)),
+    ...SELECTING_VARIABLES.filter((name) => Deno.env.has(name)),
+  ];
+  if (shard !== undefined && selecting.length > 0) {
+    throw new Error(`A shard selects its own tests: leave out ${selecting.join(" ")}`);
+  }
+  const usualTiers = isSearch ? "quick,ci,full" : targets.length === 0 ? "quick" : undefined;
+  const tiers = shard?.tiers ?? (value("tier") ?? usualTiers)
     ?.split(",").map((name) => parseTier(name.trim(), "--tier"));
   const workers = value("jobs") ?? Deno.env.get("DENO_JOBS");
   if (workers !== undefined && !/^[1-9]\d*$/.test(workers)) {
     throw new Error(`--jobs and DENO_JOBS must be a number from 1, got "${workers}"`);
   }
-  const isFresh = tiers?.includes("full") && !Deno.env.has("BATUTA_SEED");
   return {
     tiers,
     workers: workers === undefined ? undefined : Number(workers),
-    seed: isFresh ? Math.floor(Math.random() * 2 ** 30) : SEED,
+    seed: isSearch ? randomInt(2 ** 30) : SEED,
+    shard,
+    expectedSkips: value("expected-skips")?.split(",")
+      .flatMap((file) => Deno.readTextFileSync(file).match(/^[^#\r\n].*/gm) ?? []),
     flags: new Set(args.filter((arg) => own.test(arg))),
     targets,
     forDeno: args.filter((arg) => arg.startsWith("-") && !own.test(arg)),
@@ -114,17 +156,17 @@ export function expandTarget(target: string, files: readonly string[]): readonly
   return inside.length > 0 ? inside : [path];
 }
 
-function selectFiles({ targets, tiers }: Options): TestFile[] {
+function selectFiles({ targets, tiers, flags }: Options): TestFile[] {
   const all = listFiles().filter((file) => file.endsWith("_test.ts"));
   const paths = targets.length === 0 ? all : targets.flatMap((it) => expandTarget(it, all));
-  const files = [...new Set(paths)].map((path) => {
-    const file = resolve(ROOT, path);
-    if (!statSync(file, { throwIfNoEntry: false })?.isFile()) {
+  for (const path of paths) {
+    if (!statSync(resolve(ROOT, path), { throwIfNoEntry: false })?.isFile()) {
       throw new Error(`There is no test in "${path}"`);
     }
-    return describeTestFile(path, Deno.readTextFileSync(file));
-  });
-  return files.filter((file) => tiers === undefined || isInTiers(file, tiers));
+  }
+  return listTestFiles([...new Set(paths)])
+    .filter((file) => tiers === undefined || isInTiers(file, tiers))
+    .filter((file) => file.isRandomized || !flags.has("--search"));
 }
 
 /** The module that `deno test` runs for a job. For a group, it writes one that imports all files. */
@@ -136,7 +178,10 @@ function moduleOf({ files }: Job, directory: string): string {
   return path;
 }
 
-function environmentOf({ files }: Job, { seed, tiers }: Options): Record<string, string> {
+function environmentOf(
+  { files, part = "1/1" }: Job,
+  { seed, tiers }: Options,
+): Record<string, string> {
   return {
     // An update check would reach for the network in the middle of the tests, and a backtrace of
     // the runtime would change the standard error that tests compare.
@@ -145,6 +190,7 @@ function environmentOf({ files }: Job, { seed, tiers }: Options): Record<string,
     // Commands under test must not ask on the terminal of whoever runs the tests.
     BATUTA_TERMINAL_PROMPT: "0",
     BATUTA_SEED: String(seed),
+    BATUTA_PART: part,
     ...tiers?.includes("full") ? { BATUTA_FULL: "1" } : {},
     BATUTA_WITHOUT_FULL_TIER: tiers === undefined || tiers.includes("full") ? "0" : "1",
     BATUTA_WITHOUT_RELEASE_TIER: tiers === undefined || tiers.includes("release") ? "0" : "1",
@@ -195,8 +241,10 @@ async function runJob(
   const cpu = childrenCpuSeconds() - cpuCounted;
   cpuCounted += cpu;
   const read = (path: string): Promise<string> => Deno.readTextFile(path).catch(() => "");
-  const [cases, output] = [parseReport(await read(report)), await read(log)];
-  const totals = countTotals(cases, code);
+  const output = await read(log);
+  const reported = parseReport(await read(report)).suites.flatMap(({ cases }) => cases);
+  const cases = withExitCode(withExpectedSkips(reported, options.expectedSkips ?? [""]), code);
+  const totals = countTotals(cases);
   const seconds = (performance.now() - start) / 1000;
   if (options.flags.has("--verbose")) console.log(output);
   else if (totals.failed > 0) console.log(output.replace(/^.* \.\.\. \S*ok\S* \S+\n/gm, ""));
@@ -205,7 +253,8 @@ async function runJob(
       `${cpu.toFixed(1).padStart(6)} s CPU ${String(cases.length).padStart(4)} tests  ${job.name}` +
       (deadline.aborted ? ` (stopped after ${deadlineMs / 1000} s)` : ""),
   );
-  return { job, cases, cpuSeconds: cpu, ...totals };
+  const kept = totals.failed > 0 ? output.slice(-KEPT_OUTPUT) : undefined;
+  return { job, cases, cpuSeconds: cpu, output: kept, ...totals };
 }
 
 /** Aborts when this program is asked to end: what it started has to be cleared away first. */
@@ -254,7 +303,7 @@ function summarize(results: readonly JobResult[], isWhole: boolean, options: Opt
   for (const test of cases) if (test.outcome === "skipped") console.log(`skipped: ${test.name}`);
   for (const { job, cases } of results.filter(({ failed }) => failed > 0)) {
     const names = cases.filter(({ outcome }) => outcome === "failed").map(({ name }) => name);
-    console.log(`failed: ${job.name}: ${names.join("; ") || "it did not load, or did not end"}`);
+    console.log(`failed: ${job.name}: ${names.join("; ")}`);
   }
   const sum = (key: keyof Totals): number => results.reduce((sum, it) => sum + it[key], 0);
   if (cases.length === 0) console.log("No test has run");
@@ -267,22 +316,41 @@ function summarize(results: readonly JobResult[], isWhole: boolean, options: Opt
   return failed;
 }
 
+function saveShard(
+  name: string,
+  commit: string,
+  results: readonly JobResult[],
+  isWhole: boolean,
+): void {
+  const suites = results.map(({ job, cases, output }) => ({
+    name: job.name,
+    cases,
+    ...output !== undefined && { output },
+  }));
+  const interruption = { name, cases: [failedCase("it was interrupted", "Run it again")] };
+  saveReport(name, { commit, suites: isWhole ? suites : [...suites, interruption] });
+}
+
 async function runTests(args: readonly string[]): Promise<number> {
   const options = parseArguments(args);
+  const { shard } = options;
   const files = selectFiles(options);
+  const durations = readDurations();
+  const jobs = shard?.jobs ?? planJobs(files, durations);
   if (options.flags.has("--list")) {
-    for (const { path } of files) console.log(path);
+    for (const path of new Set(jobs.flatMap(({ files }) => files).sort())) console.log(path);
     return 0;
   }
-  const durations = JSON.parse(Deno.readTextFileSync(DURATIONS));
-  const jobs = planJobs(files, durations);
+  const commit = shard === undefined ? "" : await readCommit();
   const stop = interrupted();
   const results = (await runJobs(
     jobs,
     options.workers ?? WORKERS,
-    async (job) => stop.aborted ? [] : [await runJob(job, options, jobs.length === 1, stop)],
+    async (job) =>
+      stop.aborted ? [] : [await runJob(job, options, jobs.length === 1 && !shard, stop)],
     options.workers === undefined ? { count: SPARE_WORKERS, sampleIdle } : undefined,
   )).flat();
+  if (shard !== undefined) saveShard(shard.name, commit, results, !stop.aborted);
   if (options.flags.has("--save-durations")) saveDurations(durations, results);
   else if (jobs.length > 1) reportUnmeasured(listUnmeasured(files, durations));
   return summarize(results, !stop.aborted, options) > 0 ? 1 : 0;

@@ -2,8 +2,8 @@
 
 /** Divides test files into jobs, and runs the jobs under one limit, the longest first. @module */
 
-import { dirname } from "node:path";
-import { packageOf } from "./tree.ts";
+import { dirname, join } from "node:path";
+import { packageOf, ROOT } from "./tree.ts";
 import type { TestFile } from "./test_tiers.ts";
 
 /** The files that one `deno test` process runs. */
@@ -15,6 +15,18 @@ export interface Job {
   readonly key: string;
   /** One job holds the lock `NAME` at a time, two hold `NAME 2`, and any number `NAME shared`. */
   readonly locks: readonly string[];
+  /** Its stored or assumed CPU time. */
+  readonly seconds: number;
+  /** Its share of a file with several parts, such as `1/2`. */
+  readonly part?: string;
+}
+
+/** The file with the CPU seconds of an earlier run, by {@linkcode Job.key}. */
+export const DURATIONS: string = join(ROOT, "tests/durations.json");
+
+/** Reads {@linkcode DURATIONS}. */
+export function readDurations(): Record<string, number> {
+  return JSON.parse(Deno.readTextFileSync(DURATIONS));
 }
 
 /**
@@ -61,7 +73,7 @@ export function listUnmeasured(
 
 /**
  * Groups the unit tests of each package, and the simulated tests of each folder; all other files stay
- * on their own. `durations` has the CPU seconds that one file took in an earlier run, by
+ * on their own. `durations` has the CPU seconds that one file or part took in an earlier run, by
  * {@linkcode Job.key}.
  */
 export function planJobs(
@@ -73,22 +85,28 @@ export function planJobs(
     const limit = FILES_PER_GROUP[members.some(isSimulated) ? "simulated" : "unit"];
     const count = Math.ceil(members.length / limit);
     const end = (index: number): number => Math.round(index * members.length / count);
-    return Array.from({ length: count }, (_, index) => {
-      const group = members.slice(end(index), end(index + 1));
+    const groups = Array.from({ length: count }, (_, at) => members.slice(end(at), end(at + 1)));
+    return groups.flatMap((group) => {
       const files = group.map(({ path }) => path);
       const name = files.length === 1 ? files.join() : `${files[0]} to ${files.at(-1)}`;
-      const job = { name, files, key, locks: group.flatMap(({ locks }) => locks) };
-      return {
-        job,
-        seconds: group.reduce((sum, file) => sum + estimateSeconds(file, durations), 0),
-      };
+      const seconds = group.reduce((sum, file) => sum + estimateSeconds(file, durations), 0);
+      const job = { name, files, key, seconds, locks: group.flatMap(({ locks }) => locks) };
+      return splitJob(job, Math.max(...group.map(({ parts }) => parts)));
     });
   });
   // A job delays all jobs that have to wait for its locks.
-  const urgency = ({ job, seconds }: typeof jobs[number]): number =>
-    jobs.filter((other) => other.job !== job && isInConflict(job, other.job))
-      .reduce((sum, other) => sum + other.seconds, seconds);
-  return jobs.sort((a, b) => urgency(b) - urgency(a)).map(({ job }) => job);
+  const urgency = (job: Job): number =>
+    jobs.filter((other) => other !== job && isInConflict(job, other))
+      .reduce((sum, other) => sum + other.seconds, job.seconds);
+  return jobs.toSorted((a, b) => urgency(b) - urgency(a));
+}
+
+function splitJob(job: Job, parts: number): Job[] {
+  if (parts === 1) return [job];
+  return Array.from({ length: parts }, (_, at) => {
+    const part = `${at + 1}/${parts}`;
+    return { ...job, name: `${job.name} (${part})`, part };
+  });
 }
 
 /** Whether one of two jobs may have to wait for the other. */

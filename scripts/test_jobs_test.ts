@@ -5,7 +5,7 @@ import { type Job, listUnmeasured, planJobs, runJobs } from "./test_jobs.ts";
 import type { TestFile } from "./test_tiers.ts";
 
 function file(path: string, ...locks: string[]): TestFile {
-  return { path, tier: "quick", locks, hasMoreInFull: false };
+  return { path, tier: "quick", locks, parts: 1, isRandomized: false, hasMoreInFull: false };
 }
 
 Deno.test("planJobs() groups the unit tests of a package evenly, and loses no file", () => {
@@ -37,8 +37,19 @@ Deno.test("planJobs() starts with the longest job, and counts jobs with one lock
   deepStrictEqual(jobs.map(({ name }) => name), ["tests/b", "tests/c", "tests/d", "tests/a"]);
 });
 
+Deno.test("planJobs() makes a job of each part of a file", () => {
+  const jobs = planJobs([{ ...file("tests/a"), parts: 2 }], { "tests/a": 7 });
+  deepStrictEqual(jobs.map(({ part, seconds }) => [part, seconds]), [["1/2", 7], ["2/2", 7]]);
+});
+
 Deno.test("runJobs() keeps its limit, and runs two holders of a lock at once only if both share it", async () => {
-  const job = (name: string, ...locks: string[]): Job => ({ name, files: [], key: name, locks });
+  const job = (name: string, ...locks: string[]): Job => ({
+    name,
+    files: [],
+    key: name,
+    locks,
+    seconds: 1,
+  });
   const running = new Set<string>();
   const seen: string[] = [];
   const jobs = [job("a", "x"), job("b", "x shared"), job("c"), job("d", "x shared")];
@@ -53,7 +64,13 @@ Deno.test("runJobs() keeps its limit, and runs two holders of a lock at once onl
 });
 
 Deno.test("runJobs() runs no more holders of a lock than its limit, and lets other jobs pass", async () => {
-  const job = (name: string, ...locks: string[]): Job => ({ name, files: [], key: name, locks });
+  const job = (name: string, ...locks: string[]): Job => ({
+    name,
+    files: [],
+    key: name,
+    locks,
+    seconds: 1,
+  });
   const started: string[] = [];
   const gate = Promise.withResolvers<void>();
   const jobs = [job("a", "x 2"), job("b", "x 2"), job("c", "x 2"), job("d")];
@@ -68,7 +85,13 @@ Deno.test("runJobs() runs no more holders of a lock than its limit, and lets oth
 });
 
 Deno.test("runJobs() uses a spare worker only after an idle sample, and no more than it has", async () => {
-  const jobs = [..."abcd"].map((name): Job => ({ name, files: [], key: name, locks: [] }));
+  const jobs = [..."abcd"].map((name): Job => ({
+    name,
+    files: [],
+    key: name,
+    locks: [],
+    seconds: 1,
+  }));
   const samples = [false, true, false, true, true];
   const events: string[] = [];
   const gate = Promise.withResolvers<void>();

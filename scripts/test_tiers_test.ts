@@ -12,6 +12,8 @@ Deno.test("describeTestFile() reads the file's own lines, and has a default tier
       path: "a_test.ts",
       tier: "full",
       locks: ["a", "b"],
+      parts: 1,
+      isRandomized: false,
       hasMoreInFull: false,
     },
   );

@@ -10,9 +10,7 @@ permissions:
 
 jobs:
   full:
-    uses: ./.github/workflows/ci.yaml
-    with:
-      full: true
+    uses: ./.github/workflows/shards.yaml
 
   vm:
     name: Kernel WireGuard and network boot

@@ -6,12 +6,12 @@ on:
   pull_request:
   workflow_call:
     inputs:
-      full:
-        description: Also run the long tests, with fresh seeds
-        type: boolean
-        default: false
-      release:
-        description: Test the x86-64 executable in the artifact "release" instead of building one
+      shard:
+        description: Run this shard of a long run, and keep its report
+        type: string
+        default: ""
+      search:
+        description: Run the randomized tests with a fresh seed
         type: boolean
         default: false
 
@@ -21,7 +21,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ inputs.full && 300 || 60 }}
+    timeout-minutes: 60
     # The tests install Debian packages and create namespaces, so they need root on Debian.
     container:
       image: node:22-bookworm
@@ -48,20 +48,19 @@ jobs:
           key: ci-${{ hashFiles('.ci/run', 'deno.lock', 'tests/**/*.go', 'tests/**/*.mod') }}
           restore-keys: ci-
       - run: git config --system --add safe.directory '*'
-      - if: inputs.release
-        uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+      - run: .ci/run ${SHARD:+--shard=$SHARD} ${{ inputs.search && '--search' || '' }}
+        env:
+          SHARD: ${{ inputs.shard }}
+      - name: Keep the report of a shard
+        if: always() && inputs.shard != ''
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
-          name: release
-          path: /opt/artifact
-      - if: inputs.release
-        run: |
-          file=$(ls /opt/artifact/release/batuta-*-linux-amd64)
-          chmod +x "$file"
-          echo "BATUTA_TEST_PROGRAM=$file" >> "$GITHUB_ENV"
-      - run: .ci/run ${{ inputs.full && '--release' || '' }}
+          name: report-${{ inputs.shard }}
+          path: dist/test-reports
+          overwrite: true
       - name: Keep the logs of a failure
         if: failure() || cancelled()
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
-          name: ci-logs-${{ github.run_attempt }}
+          name: ci-logs-${{ inputs.shard }}-${{ github.run_attempt }}
           path: /tmp/ci-logs.*/*.log

@@ -12,7 +12,11 @@ permissions:
   contents: read
 
 jobs:
+  ci:
+    uses: ./.github/workflows/shards.yaml
+
   build:
+    needs: ci
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     # The images take their C library from this system.
@@ -31,6 +35,11 @@ jobs:
           apt-get update
           apt-get install -y --no-install-recommends rpm libc6 libgcc-s1 libsodium23 \
             libc6-arm64-cross libgcc-s1-arm64-cross jq umoci iproute2
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          pattern: report-*
+          merge-multiple: true
+          path: dist/test-reports
       - run: >
           npx --yes deno@2.9.6 task release:rehearse --out dist
           --source-url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/tree/$GITHUB_SHA"
@@ -41,13 +50,6 @@ jobs:
           path: |
             dist/release
             dist/notes.md
-
-  ci:
-    needs: build
-    uses: ./.github/workflows/ci.yaml
-    with:
-      full: true
-      release: true
 
   arm64:
     needs: build

@@ -2,7 +2,7 @@
 
 /**
  * The seed and the size of every randomized test. Both are fixed, so that a failure repeats until it
- * is repaired. `.ci/run --full` sets a fresh `BATUTA_SEED`, and `BATUTA_FULL` for more cases.
+ * is repaired. The tier `full` sets `BATUTA_FULL` for more cases. Only `--search` draws a seed.
  *
  * @module
  */

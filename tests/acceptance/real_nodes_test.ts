@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier release
 // @lock real-nodes 2
+// @parts 2
 
 // Runs the acceptance suite on real nodes, and prints its report with the failed requests.
 // `BATUTA_STEPS` selects steps, as `--only` does.
@@ -10,10 +11,14 @@ import { fileURLToPath } from "node:url";
 import { DEFAULT_SEED } from "../../lab/fleet/fleet.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import { canRunRealNodes, hasProgram, startLab } from "../support/lab_server.ts";
+import { inThisPart } from "../support/parts.ts";
 import { TEST_PROGRAM } from "../support/program.ts";
+import { STEPS } from "./steps.ts";
 
 const RUN = fileURLToPath(new URL("run.ts", import.meta.url));
-const STEPS = Deno.env.get("BATUTA_STEPS");
+/** Every part needs the applications. */
+const SELECTED = Deno.env.get("BATUTA_STEPS") ??
+  ["application", ...inThisPart([...STEPS.map(({ name }) => name), "reuse"])].join();
 
 Deno.test({
   name: "an application lives through the acceptance suite (needs real nodes and talosctl)",
@@ -34,7 +39,7 @@ Deno.test({
         ...["--observe=5s", "--stabilization=1s", "--max-gap=30s"],
         // The lab's control planes share one API server, which restarts when its CAs change.
         "--allow-downtime=rotate-kubernetes-ca",
-        ...STEPS ? [`--only=${STEPS}`] : [],
+        `--only=${SELECTED}`,
         ...TEST_PROGRAM === undefined ? [] : ["--batuta", TEST_PROGRAM],
       ],
       stdin: "null",

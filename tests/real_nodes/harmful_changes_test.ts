@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier release
 // @lock real-nodes 2
+// @parts 2
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { OUTSIDE_ADDRESS } from "../../lab/node/site.ts";

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier release
 // @lock real-nodes 2
+// @parts 2
 
 import { deepStrictEqual, notStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { findResources } from "../../lib/cosi/typed.ts";

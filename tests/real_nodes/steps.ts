@@ -6,6 +6,7 @@ import { ok } from "node:assert/strict";
 import { loadavg } from "node:os";
 import { formatError } from "../../lib/base/errors.ts";
 import { describeRequests, type Requests } from "../support/applications/requests.ts";
+import { inThisPart } from "../support/parts.ts";
 import type { RealCluster } from "./cluster.ts";
 
 /** One change. */
@@ -22,7 +23,7 @@ export async function runSteps(
   steps: readonly Step[],
 ): Promise<void> {
   const selected = new RegExp(Deno.env.get("BATUTA_CHANGES") ?? "");
-  for (const { name, run } of steps.filter(({ name }) => selected.test(name))) {
+  for (const { name, run } of inThisPart(steps).filter(({ name }) => selected.test(name))) {
     await t.step(name, async () => {
       await using undo = new AsyncDisposableStack();
       cluster.applications.requests.collect();

@@ -54,11 +54,15 @@ const SIMULATIONS: ReadonlyMap<string, Simulation> = new Map([
   ["upgrade", simulateUpgrade],
 ]);
 
-/** Runs `count` consecutive seeds, which are fresh in a full run. Throws at the first that fails. */
-export async function simulateSeeds(name: string, count: number): Promise<void> {
+/** Runs `count` consecutive seeds, or `fullCount` in the tier `full`. Throws at the first failure. */
+export async function simulateSeeds(
+  name: string,
+  count: number,
+  fullCount: number = count,
+): Promise<void> {
   const run = SIMULATIONS.get(name);
   if (run === undefined) throw new TypeError(`There is no simulation "${name}"`);
-  for (const seed of seeds(count)) {
+  for (const seed of seeds(count, fullCount)) {
     const { problems } = await run(seed);
     if (problems.length > 0) throw new Error(describeFailure(name, seed, problems));
   }

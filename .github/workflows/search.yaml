@@ -1,4 +1,4 @@
-name: Simulations with fresh seeds
+name: Search with fresh seeds
 
 on:
   schedule:
@@ -9,6 +9,11 @@ permissions:
   contents: read
 
 jobs:
+  tests:
+    uses: ./.github/workflows/ci.yaml
+    with:
+      search: true
+
   list:
     runs-on: ubuntu-24.04
     timeout-minutes: 10
