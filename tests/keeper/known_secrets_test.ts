@@ -45,6 +45,7 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
         input: INPUT,
         tasks: [{ ...writeTask(file), tags: ["file"] }, { module: "core.noop.run", params: {} }],
       },
+      destroy: { tasks: [{ module: "core.noop.run", params: {} }] },
       other: { input: INPUT, tasks: [writeTask(file)] },
       fail: {
         input: INPUT,
@@ -134,6 +135,18 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
 
   await t.step("after the records of the incarnation were deleted", async () => {
     await admin("incarnation.destroy", { name, allow_destroy: true });
+    await succeeds(stack, create());
+    assert.doesNotMatch(await dumpRows(stack), /MARKED/);
+  });
+
+  await t.step("after a destroy scenario that leaves the file, also in a command", async () => {
+    await succeeds(stack, run("converge", { word: "MARKED-destroyed" }));
+    const { apply_id } = await admin("incarnation.destroy", { name, allow_destroy: false });
+    await succeeds(stack, apply_id);
+    const command = { sid: "a.test", module: "core.cmd.shell", input: { cmd: `cat ${file}` } };
+    const { errand_id } = await admin("soul.errand.run", command);
+    await succeeds(stack, errand_id);
+    assert.match((await admin("errand.get", { errand_id })).stdout, /^word REDACTED$/m);
     await succeeds(stack, create());
     assert.doesNotMatch(await dumpRows(stack), /MARKED/);
   });

@@ -10,8 +10,12 @@ import { mask, maskCommand, maskText } from "../../destiny/mask.ts";
 import type { Errand } from "./errand.ts";
 
 /** Returns a function that masks the errand's own parameters that are secret or named so. */
-function ownMaskerOf({ module, params }: Errand): (text: string) => string {
+function ownMaskerOf(
+  { module, params }: Errand,
+  known: readonly string[] = [],
+): (text: string) => string {
   const secrets = new Secrets(() => undefined);
+  secrets.hideInReports(known);
   // A command that contains a secret is not a secret as a whole.
   const { cmd: _cmd, args: _args, ...others } = params;
   const shown = new Set(textsOf(fromJson(mask(others) as JsonObject)));
@@ -20,15 +24,16 @@ function ownMaskerOf({ module, params }: Errand): (text: string) => string {
     const value = params[name];
     if (secret && typeof value === "string") secrets.hide(value);
   }
-  return (text) => secrets.mask(text);
+  return (text) => secrets.maskReport(text);
 }
 
 /**
  * Returns a function that masks private keys, password hashes, passwords in URLs, values after a
- * name such as `password`, and the errand's own parameters that have such a name.
+ * name such as `password`, the errand's own parameters that have such a name, and the `known`
+ * secrets of its host.
  */
-export function maskerOf(errand: Errand): (text: string) => string {
-  const maskOwn = ownMaskerOf(errand);
+export function maskerOf(errand: Errand, known?: readonly string[]): (text: string) => string {
+  const maskOwn = ownMaskerOf(errand, known);
   return (text) => maskText(text, maskOwn);
 }
 

@@ -20,7 +20,7 @@ import { markUnchecked, recordDrift } from "./drift_report.ts";
 import { writeAudit } from "../store/audit.ts";
 import type { Database, Queries } from "../store/database.ts";
 import { ANY_STATUS, conceal, getIncarnation, releaseIncarnation } from "../store/incarnations.ts";
-import { forgetSecrets, markSecretsComplete } from "../store/known_secrets.ts";
+import { markSecretsComplete } from "../store/known_secrets.ts";
 import { jsonb, storableText } from "../store/records.ts";
 import { underLease } from "../store/run_ledger.ts";
 import { closeRunHosts, type RunHost, type RunRow } from "../store/runs.ts";
@@ -226,7 +226,6 @@ export function endRun(
     else if (isUntouched) await releaseIncarnation(sql, incarnation ?? "");
     else if (kind === "destroy" && reason === null) {
       await sql`delete from incarnations where name = ${incarnation} and last_run = ${run}`;
-      await forgetSecrets(sql, row);
     } else if (ending.kind === "commit" && ending.state !== undefined) {
       await recordCompleteRun(sql, seal, row, ending.state, ending.secrets);
       await commitState(sql, seal, row, ending.state, ending.secrets);

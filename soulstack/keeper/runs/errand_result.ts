@@ -11,6 +11,7 @@ import type { Seal } from "../ledger/seal.ts";
 import { mask } from "../../destiny/mask.ts";
 import type { StoredRunSpec } from "./run_spec.ts";
 import type { Queries } from "../store/database.ts";
+import { readHostSecrets } from "../store/known_secrets.ts";
 import { mapTexts } from "../store/records.ts";
 import type { RunRow } from "../store/runs.ts";
 import { maskerOf } from "../errands/output_mask.ts";
@@ -70,7 +71,7 @@ export async function readErrandResult(
     if (answer.place === END || errand === undefined) {
       return { error_message: `No result: ${body.toString() || "the agent did not answer"}` };
     }
-    return resultOf(body, maskerOf(errand));
+    return resultOf(body, maskerOf(errand, await readHostSecrets(sql, seal, answer.sid)));
   } catch (error) {
     // The run must end even if its rows cannot be decrypted. Its own error says so.
     if (codeOf(error) === "dataLoss") return undefined;

@@ -20,6 +20,7 @@ import { type Actor, writeAudit } from "../store/audit.ts";
 import type { Queries } from "../store/database.ts";
 import { shownInput } from "../store/incarnations.ts";
 import { entriesOf, type JournalRow, readJournal } from "../store/journal.ts";
+import { addSecretHosts } from "../store/known_secrets.ts";
 import { jsonb } from "../store/records.ts";
 import { addRunHosts, failRunHosts, type RunOptions, type RunRow } from "../store/runs.ts";
 import { fetchSecret } from "../run_secrets.ts";
@@ -123,6 +124,8 @@ export async function startRun(
     },
         ${actor.aid}, 'starting', ${jsonb(sql, { ...options, selection, inheritsFrom })})`;
     await addRunHosts(sql, run, hosts.filter(({ sid }) => !omitted.has(sid)));
+    // A task may be delegated to a host that the run leaves out.
+    if (omitted.size > 0) await addSecretHosts(sql, run, [...omitted]);
     if (order.offline?.length) {
       const reasons = new Map(order.offline.map((sid) => [sid, "The agent is offline"]));
       await failRunHosts(sql, run, reasons, "skipped");

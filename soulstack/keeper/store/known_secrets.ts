@@ -4,7 +4,7 @@
  * Stores the secrets that the runs of an incarnation (service instance) or a destiny have used. A
  * run stores its secrets before it sends a request, so later runs mask them however it ends: those
  * of the same owner, and those on the same host. Other runs do not, because their diffs would
- * confirm a guess.
+ * confirm a guess. The secrets outlive their incarnation, because `destroy` may leave files behind.
  *
  * @module
  */
@@ -94,8 +94,10 @@ export async function markSecretsComplete(sql: Queries, run: OwnedRun): Promise<
     update known_secrets set is_incomplete = false where owner = ${ownerOf(run)} and is_incomplete`;
 }
 
-/** Call when the `destroy` scenario has removed an incarnation from its hosts. */
-export async function forgetSecrets(sql: Queries, run: OwnedRun): Promise<void> {
-  await sql`delete from known_secrets where owner = ${ownerOf(run)}`;
-  await sql`delete from secret_hosts where owner = ${ownerOf(run)}`;
+/** Returns the secrets that runs may have left on a host. */
+export async function readHostSecrets(sql: Queries, seal: Seal, sid: string): Promise<string[]> {
+  const rows = await sql`
+    select owner, sealed_texts from known_secrets join secret_hosts using (owner)
+    where sid = ${sid} and sealed_texts is not null`;
+  return rows.flatMap((row) => seal.openJson<string[]>(`${row.owner} secrets`, row.sealed_texts));
 }

@@ -23,6 +23,7 @@ import taskProgress from "./013_task_progress.sql" with { type: "text" };
 import knownSecrets from "./014_known_secrets.sql" with { type: "text" };
 import savedChecks from "./015_saved_checks.sql" with { type: "text" };
 import roleSchedules from "./016_role_schedules.sql" with { type: "text" };
+import destroyedSecrets from "./017_destroyed_secrets.sql" with { type: "text" };
 import type { Database, Queries } from "./database.ts";
 
 /** The migrations in order. Schema version N is the result of the first N. */
@@ -43,6 +44,7 @@ export const MIGRATIONS: readonly string[] = [
   knownSecrets,
   savedChecks,
   roleSchedules,
+  destroyedSecrets,
 ];
 
 /** Returns the schema version, or 0 for an empty database. Throws if it is newer than `known`. */
