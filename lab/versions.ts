@@ -30,7 +30,7 @@ export function hasFullMaintenanceApi(version: string): boolean {
 /** The default etcd version of a Talos release. */
 export function defaultEtcdVersion(version: string): string {
   const minor = talosMinor(version);
-  if (minor >= 14) return "3.7.1";
+  if (minor >= 14) return isAtLeast(version, 14, 9) ? "3.7.5" : "3.7.1";
   return { 13: "3.6.12", 12: "3.6.11", 11: "3.6.5", 10: "3.5.26" }[minor] ?? "3.5.21";
 }
 
@@ -46,6 +46,30 @@ export function hasEtcdDowngradeCalls(version: string): boolean {
 
 /** From Talos 1.13.10 on, the API refuses to change the META keys that Talos itself manages. */
 export function protectsMetaKeys(version: string): boolean {
-  const minor = talosMinor(version);
-  return minor >= 14 || minor === 13 && parseInt(version.split(".")[2] ?? "") >= 10;
+  return isAtLeast(version, 13, 10);
+}
+
+function isAtLeast(version: string, minor: number, patch: number): boolean {
+  const own = talosMinor(version);
+  return own > minor || own === minor && parseInt(version.split(".")[2] ?? "") >= patch;
+}
+
+/** From Talos 1.14.3 on, a second try returns to the configuration from before the first. */
+export function stacksTries(version: string): boolean {
+  return isAtLeast(version, 14, 3);
+}
+
+/** From Talos 1.15 on, a client can ask for sensitive resources without their secrets. */
+export function redactsResources(version: string): boolean {
+  return talosMinor(version) >= 15;
+}
+
+/** From Talos 1.15 on, a role header without the impersonator role is an error. */
+export function refusesStrayRoles(version: string): boolean {
+  return talosMinor(version) >= 15;
+}
+
+/** From Talos 1.15 on, the `ca.crt` of pods has every accepted CA, not only the issuing one. */
+export function publishesAcceptedCas(version: string): boolean {
+  return talosMinor(version) >= 15;
 }

@@ -49,7 +49,7 @@ const READER_METHODS: Readonly<Record<string, readonly string[]>> = {
   // The handlers of Destroy and BlockDeviceWipe admit readers only in maintenance mode.
   "machine.MDService": ["Destroy"],
   "storage.StorageService": ["BlockDeviceWipe", "Disks"],
-  "time.TimeService": ["Time", "TimeCheck"],
+  "time.TimeService": ["Time"],
 };
 
 /** Methods that operators may call in addition to those of readers. */
@@ -68,6 +68,8 @@ const OPERATOR_METHODS: Readonly<Record<string, readonly string[]>> = {
     "Shutdown",
   ],
   "machine.ImageService": ["Pull"],
+  // Readers may call it too up to Talos 1.14.2.
+  "time.TimeService": ["TimeCheck"],
 };
 
 /** The methods of the separate maintenance server of Talos up to 1.12. */

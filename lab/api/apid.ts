@@ -35,7 +35,7 @@ import { timeService } from "./time_service.ts";
 import { mdService } from "./md_service.ts";
 import { supportsRaid } from "../raid.ts";
 import { storageService } from "./storage_service.ts";
-import { hasFullMaintenanceApi } from "../versions.ts";
+import { hasFullMaintenanceApi, refusesStrayRoles } from "../versions.ts";
 
 const APID_PORT = 50000;
 
@@ -251,6 +251,10 @@ function createMachineApi(
   ) => {
     if (isSmall && !isMaintenanceMethod(service, name)) {
       return new CodedError("unimplemented", "API is not implemented in maintenance mode");
+    }
+    const hasStrayRole = call.metadata.has("talos-role") && !roles.has("os:impersonator");
+    if (hasStrayRole && boot.apid?.kind === "mtls" && refusesStrayRoles(boot.version)) {
+      return new CodedError("permissionDenied", "client doesn't have impersonator role");
     }
     return mayCall(rolesOfCall(roles, call), service, name)
       ? undefined

@@ -21,7 +21,7 @@ import { rebootingChanges, sameConfig } from "../../talos/config/effects/config_
 import { type MachineConfig, readMachineConfig } from "../machine_config.ts";
 import { countCall } from "../machine_core.ts";
 import { publishConfig } from "../network/network.ts";
-import { hasFullMaintenanceApi, isRecentTalos } from "../versions.ts";
+import { hasFullMaintenanceApi, isRecentTalos, stacksTries } from "../versions.ts";
 import { refusalOfNewer } from "../newer_settings.ts";
 
 /** The outcome of an accepted request. */
@@ -211,22 +211,25 @@ function executeDecision(
       const isTrial = mode === Mode.TRY && previous !== undefined;
       if (isInstalled && !isTrial) disk.config = config.text;
       activate(config);
-      if (isTrial) revertLater(boot, config, previous, request, activate);
+      if (isTrial) revertLater(boot, previous, request, activate);
     }
   }
 }
 
 function revertLater(
   boot: Boot,
-  tried: MachineConfig,
   previous: MachineConfig,
   { tryModeTimeout }: ApplyConfigurationRequest,
   activate: (config: MachineConfig) => void,
 ): void {
   const ms = tryModeTimeout === undefined ? DEFAULT_TRY_MS : durationMs(tryModeTimeout);
-  boot.tried = tried;
+  const fallback = stacksTries(boot.version) && boot.tried?.fallback || previous;
+  const trial = { fallback };
+  boot.tried = trial;
   void boot.core.clock.sleep(ms, boot.signal).then(() => {
     // Do not roll back if another configuration was applied in the meantime.
-    if (!boot.signal.aborted && boot.tried === tried) activate(previous);
+    if (boot.signal.aborted || boot.tried !== trial) return;
+    boot.tried = undefined;
+    activate(fallback);
   });
 }

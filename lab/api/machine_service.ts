@@ -21,7 +21,7 @@ import { checkReady, requestReboot, requestReset, requestShutdown } from "../boo
 import { setMeta } from "../boot/status.ts";
 import { serviceHandlers } from "./service_calls.ts";
 import { usageHandlers } from "./usage_calls.ts";
-import { protectsMetaKeys } from "../versions.ts";
+import { protectsMetaKeys, redactsResources } from "../versions.ts";
 
 /** The only path that the List call supports. */
 const ETCD_DATA = "/var/lib/etcd/member";
@@ -109,7 +109,7 @@ function systemHandlers(boot: Boot): MachineHandlers {
           name: boot.core.platform,
           mode: boot.core.platform === "metal" ? "metal" : "cloud",
         },
-        features: { rbac: true },
+        features: { rbac: true, resourceRedaction: redactsResources(boot.version) },
       }],
     }),
     hostname: () => ({ messages: [{ hostname: boot.hostname }] }),

@@ -9,12 +9,17 @@
 import { CodedError } from "../../lib/base/errors.ts";
 import { createStateService } from "../../lib/cosi/remote/service.ts";
 import type { Kind } from "../../lib/cosi/resource.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 import type { Service } from "../../lib/rpc/grpc/service.ts";
 import type { Boot } from "../boot/boot.ts";
 import { findMachineKind, MACHINE_NAMESPACES, RESOURCE_DEFINITION } from "../resources/kinds.ts";
+import { redactsResources } from "../versions.ts";
 import { rolesOfCall } from "./access.ts";
 
-/** Serves the resources of a boot. Sensitive resources require the admin role. */
+/**
+ * Serves the resources of a boot. Sensitive resources require the admin role, or a request for
+ * redaction. The emulator grants that request without redacting, so it hides no leak.
+ */
 export function stateService(boot: Boot, roles: ReadonlySet<string>): Service {
   return createStateService(boot.resources.state, {
     policy: {
@@ -22,13 +27,18 @@ export function stateService(boot: Boot, roles: ReadonlySet<string>): Service {
         if (verb !== "get" && verb !== "list" && verb !== "watch") {
           throw new CodedError("permissionDenied", "write access denied");
         }
-        checkKind(boot, rolesOfCall(roles, caller), kind);
+        checkKind(boot, rolesOfCall(roles, caller), kind, caller);
       },
     },
   });
 }
 
-function checkKind(boot: Boot, roles: ReadonlySet<string>, { namespace, type }: Kind): void {
+function checkKind(
+  boot: Boot,
+  roles: ReadonlySet<string>,
+  { namespace, type }: Kind,
+  { metadata }: Caller,
+): void {
   if (!MACHINE_NAMESPACES.has(namespace)) {
     throw new CodedError("permissionDenied", `namespace "${namespace}" is not supported`);
   }
@@ -37,7 +47,13 @@ function checkKind(boot: Boot, roles: ReadonlySet<string>, { namespace, type }: 
   if (kind === undefined) {
     throw new CodedError("permissionDenied", `resource type "${type}" is not supported`);
   }
-  if (kind.sensitive && !roles.has("os:admin")) {
-    throw new CodedError("permissionDenied", "not authorized");
+  const mode = redactsResources(boot.version) ? metadata.get("x-talos-dev-redact") : undefined;
+  if (!kind.sensitive || kind.redactable && (mode === "accept" || mode === "enforce")) return;
+  if (mode === "enforce") {
+    throw new CodedError(
+      "permissionDenied",
+      `resource type "${type}" is sensitive and cannot be redacted`,
+    );
   }
+  if (!roles.has("os:admin")) throw new CodedError("permissionDenied", "not authorized");
 }

@@ -132,8 +132,8 @@ export interface Boot {
   stage: MachineStage;
   /** The active configuration. A partial one leaves the machine in maintenance mode. */
   config: MachineConfig | undefined;
-  /** The try mode configuration, which is rolled back on timeout. */
-  tried?: MachineConfig | undefined;
+  /** Set in try mode, whose timeout activates the fallback. */
+  tried?: { readonly fallback: MachineConfig } | undefined;
   hostname: string;
   /** Whether a time server has answered in this boot, or Talos has stopped waiting for one. */
   isTimeSynced: boolean;

@@ -15,6 +15,7 @@ import { REAL_MS, scaled } from "../boot/timing.ts";
 import type { ClusterWorld } from "../world.ts";
 import { versionOf } from "./components.ts";
 import { serveKubernetes } from "./server.ts";
+import { publishesAcceptedCas } from "../versions.ts";
 
 /** The first address of the default service network. */
 const SERVICE_ADDRESS = "10.96.0.1";
@@ -210,7 +211,7 @@ async function serveClient(
       isHealthy: () => cluster.etcd.hasQuorum(),
       refusesWritesSinceMs: () => cluster.databases.refusesSinceMs,
       objects: cluster.objects,
-      podCa: authorityOf(boot).crt,
+      podCa: publishesAcceptedCas(boot.version) ? trustOf(boot) : authorityOf(boot).crt,
       version: versionOf(boot.kubernetes.pods.get("kube-apiserver")?.image ?? ""),
       leaseIntervalMs: scaled(boot, REAL_MS.nodeLeaseRenewal),
       nowMs: () => core.clock.nowMs(),

@@ -16,6 +16,7 @@ import {
 } from "../../proto/gen/cosi/meta_pb.ts";
 import { writeYaml } from "../../lib/lang/yaml/write.ts";
 import { talosMinor } from "../../lib/lang/version.ts";
+import { redactsResources } from "../versions.ts";
 
 /** One type as a machine serves it. */
 export interface MachineKind {
@@ -23,6 +24,8 @@ export interface MachineKind {
   readonly type: string;
   /** Only an administrator may read it. */
   readonly sensitive: boolean;
+  /** Others may read it without its secrets. */
+  readonly redactable?: boolean;
   /** The first minor version of Talos that has the type; 0 if all have it. */
   readonly since: number;
 }
@@ -38,10 +41,13 @@ const TYPES: Readonly<Record<string, string>> = {
     KubernetesAccessConfigs.cluster.talos.dev MachineConfigs.config.talos.dev!
     MachineTypes.config.talos.dev SiderolinkConfigs.siderolink.talos.dev!
     SiderolinkStatuses.siderolink.talos.dev SiderolinkTunnels.siderolink.talos.dev!
+    SiderolinkProvisionStatuses.siderolink.talos.dev++
   `,
   containers: `
     ContainerImageStatuses.containers.talos.dev+ ContainerInstanceSpecs.containers.talos.dev+
-    ContainerSpecs.containers.talos.dev+
+    ContainerSpecs.containers.talos.dev+ ContainerDependencyStatuses.containers.talos.dev++
+    ContainerHealthStatuses.containers.talos.dev++ ContainerRunStatuses.containers.talos.dev++
+    ContainerStatuses.containers.talos.dev++
   `,
   controlplane: `
     APIServerConfigs.kubernetes.talos.dev! AdmissionControlConfigs.kubernetes.talos.dev
@@ -65,12 +71,27 @@ const TYPES: Readonly<Record<string, string>> = {
   `,
   files: `
     EtcFileSpecs.files.talos.dev! EtcFileStatuses.files.talos.dev
+    InlineDataVolumeMountRequests.files.talos.dev++ InlineDataVolumeMountStatuses.files.talos.dev++
+    InlineDataVolumeStatuses.files.talos.dev++
   `,
   hardware: `
     CPUCores.hardware.talos.dev+ MemoryModules.hardware.talos.dev PCIDevices.hardware.talos.dev
     PCIDriverRebindConfigs.runtime.talos.dev PCIDriverRebindStatuses.runtime.talos.dev
     PCRStatuses.hardware.talos.dev Processors.hardware.talos.dev
-    SystemInformations.hardware.talos.dev
+    SystemInformations.hardware.talos.dev BMCDevices.hardware.talos.dev++
+    CPUScalingSpecs.hardware.talos.dev++ CPUScalingStatuses.hardware.talos.dev++
+    NUMATopologies.hardware.talos.dev++ PCRLockStatuses.hardware.talos.dev++
+  `,
+  hypervisor: `
+    CloudInitSpecs.hypervisor.talos.dev!++ CloudInitStatuses.hypervisor.talos.dev!++
+    ContentLibraryStatuses.hypervisor.talos.dev++ VirtualMachineCPUPlacements.hypervisor.talos.dev++
+    VirtualMachineDiskStatuses.hypervisor.talos.dev++
+    VirtualMachineDomainSpecs.hypervisor.talos.dev++
+    VirtualMachineDomainStatuses.hypervisor.talos.dev++
+    VirtualMachineLifecycles.hypervisor.talos.dev++
+    VirtualMachinePowerOverrides.hypervisor.talos.dev++
+    VirtualMachineProfileSpecs.hypervisor.talos.dev++ VirtualMachineSpecs.hypervisor.talos.dev!++
+    VirtualMachineStatuses.hypervisor.talos.dev++
   `,
   k8s: `
     EtcdEncryptionConfigs.kubernetes.talos.dev!+ KubePrismConfigs.kubernetes.talos.dev
@@ -96,12 +117,12 @@ const TYPES: Readonly<Record<string, string>> = {
     HostnameStatuses.net.talos.dev LinkAliasSpecs.net.talos.dev LinkRefreshes.net.talos.dev
     LinkSpecs.net.talos.dev! LinkStatuses.net.talos.dev NetworkStatuses.net.talos.dev
     NfTablesChains.net.talos.dev NodeAddressFilters.net.talos.dev
-    NodeAddressSortAlgorithms.net.talos.dev NodeAddresses.net.talos.dev
-    OperatorSpecs.net.talos.dev! PlatformConfigs.net.talos.dev ProbeSpecs.net.talos.dev
-    ProbeStatuses.net.talos.dev ResolverSpecs.net.talos.dev ResolverStatuses.net.talos.dev
-    RouteSpecs.net.talos.dev RouteStatuses.net.talos.dev RoutingRuleSpecs.net.talos.dev
-    RoutingRuleStatuses.net.talos.dev StaticHosts.net.talos.dev+ TimeServerSpecs.net.talos.dev
-    TimeServerStatuses.net.talos.dev
+    NodeAddressSortAlgorithms.net.talos.dev NodeAddresses.net.talos.dev OperatorSpecs.net.talos.dev!
+    PlatformConfigs.net.talos.dev ProbeSpecs.net.talos.dev ProbeStatuses.net.talos.dev
+    ResolverSpecs.net.talos.dev ResolverStatuses.net.talos.dev RouteSpecs.net.talos.dev
+    RouteStatuses.net.talos.dev RoutingRuleSpecs.net.talos.dev RoutingRuleStatuses.net.talos.dev
+    StaticHosts.net.talos.dev+ TimeServerSpecs.net.talos.dev TimeServerStatuses.net.talos.dev
+    LLDPNeighborStatuses.net.talos.dev++
   `,
   perf: `
     CPUStats.perf.talos.dev MemoryStats.perf.talos.dev
@@ -112,30 +133,31 @@ const TYPES: Readonly<Record<string, string>> = {
     BlockDevices.block.talos.dev BlockSymlinks.block.talos.dev BootIDs.runtime.talos.dev+
     BootedEntries.talos.dev DevicesStatuses.runtime.talos.dev Diagnostics.runtime.talos.dev
     DiscoveredVolumes.block.talos.dev DiscoveryRefreshRequests.block.talos.dev
-    DiscoveryRefreshStatuses.block.talos.dev Disks.block.talos.dev
-    Environments.runtime.talos.dev EventSinkConfigs.runtime.talos.dev
-    ExtensionServiceConfigStatuses.runtime.talos.dev ExtensionServiceConfigs.runtime.talos.dev!
-    ExtensionStatuses.runtime.talos.dev FSScrubSchedules.block.talos.dev+
-    FSScrubStatuses.block.talos.dev+ ImageFactorySchematics.runtime.talos.dev+
-    KernelCmdlines.runtime.talos.dev KernelModuleSpecs.runtime.talos.dev
-    KernelModuleStatuses.runtime.talos.dev+ KernelParamDefaultSpecs.runtime.talos.dev
-    KernelParamSpecs.runtime.talos.dev KernelParamStatuses.runtime.talos.dev
-    KmsgLogConfigs.runtime.talos.dev LoadedKernelModules.runtime.talos.dev
-    MachineResetSignals.runtime.talos.dev MachineStatuses.runtime.talos.dev
-    MaintenanceServiceConfigs.runtime.talos.dev MaintenanceServiceRequests.runtime.talos.dev
-    MetaKeys.runtime.talos.dev MetaLoads.runtime.talos.dev MountRequests.block.talos.dev
-    MountStatuses.block.talos.dev MountStatuses.runtime.talos.dev
-    NTPStatuses.v1alpha1.talos.dev+ OOMActions.talos.dev! PlatformMetadatas.talos.dev
-    RebootRequests.runtime.talos.dev+ SBOMItems.talos.dev SecurityStates.talos.dev
-    ServicePIDs.runtime.talos.dev Services.v1alpha1.talos.dev SwapStatuses.block.talos.dev
-    SystemDisks.block.talos.dev TimeStatuses.v1alpha1.talos.dev
+    DiscoveryRefreshStatuses.block.talos.dev Disks.block.talos.dev Environments.runtime.talos.dev
+    EventSinkConfigs.runtime.talos.dev ExtensionServiceConfigStatuses.runtime.talos.dev
+    ExtensionServiceConfigs.runtime.talos.dev! ExtensionStatuses.runtime.talos.dev
+    FSScrubSchedules.block.talos.dev+ FSScrubStatuses.block.talos.dev+
+    ImageFactorySchematics.runtime.talos.dev+ KernelCmdlines.runtime.talos.dev
+    KernelModuleSpecs.runtime.talos.dev KernelModuleStatuses.runtime.talos.dev+
+    KernelParamDefaultSpecs.runtime.talos.dev KernelParamSpecs.runtime.talos.dev
+    KernelParamStatuses.runtime.talos.dev KmsgLogConfigs.runtime.talos.dev
+    LoadedKernelModules.runtime.talos.dev MachineResetSignals.runtime.talos.dev
+    MachineStatuses.runtime.talos.dev MaintenanceServiceConfigs.runtime.talos.dev
+    MaintenanceServiceRequests.runtime.talos.dev MetaKeys.runtime.talos.dev
+    MetaLoads.runtime.talos.dev MountRequests.block.talos.dev MountStatuses.block.talos.dev
+    MountStatuses.runtime.talos.dev NTPStatuses.v1alpha1.talos.dev+ OOMActions.talos.dev!
+    PlatformMetadatas.talos.dev RebootRequests.runtime.talos.dev+ SBOMItems.talos.dev
+    SecurityStates.talos.dev ServicePIDs.runtime.talos.dev Services.v1alpha1.talos.dev
+    SwapStatuses.block.talos.dev SystemDisks.block.talos.dev TimeStatuses.v1alpha1.talos.dev
     UnattendedInstallStatuses.runtime.talos.dev+ UniqueMachineTokens.runtime.talos.dev
-    UserDiskConfigStatuses.block.talos.dev Versions.runtime.talos.dev
-    VolumeConfigs.block.talos.dev! VolumeLifecycles.block.talos.dev
-    VolumeMountRequests.block.talos.dev VolumeMountStatuses.block.talos.dev
-    VolumeStatuses.block.talos.dev VolumeTrimSchedules.block.talos.dev+
-    WatchdogTimerConfigs.runtime.talos.dev WatchdogTimerStatuses.runtime.talos.dev
-    ZswapStatuses.block.talos.dev
+    UserDiskConfigStatuses.block.talos.dev Versions.runtime.talos.dev VolumeConfigs.block.talos.dev!
+    VolumeLifecycles.block.talos.dev VolumeMountRequests.block.talos.dev
+    VolumeMountStatuses.block.talos.dev VolumeStatuses.block.talos.dev
+    VolumeTrimSchedules.block.talos.dev+ WatchdogTimerConfigs.runtime.talos.dev
+    WatchdogTimerStatuses.runtime.talos.dev ZswapStatuses.block.talos.dev
+    BootDisks.block.talos.dev++ BootPartitionStatuses.runtime.talos.dev++
+    CPUPartitionSpecs.runtime.talos.dev++ CPUPartitionStatuses.runtime.talos.dev++
+    SMARTStatuses.block.talos.dev++ WorkloadMemorySpecs.runtime.talos.dev++
   `,
   secrets: `
     ApiCertificates.secrets.talos.dev! CertSANs.secrets.talos.dev!
@@ -144,6 +166,7 @@ const TYPES: Readonly<Record<string, string>> = {
     KubernetesDynamicCerts.secrets.talos.dev! KubernetesRootSecrets.secrets.talos.dev!
     KubernetesSecrets.secrets.talos.dev! MaintenanceRootSecrets.secrets.talos.dev!
     OSRootSecrets.secrets.talos.dev! TrustdCertificates.secrets.talos.dev!
+    EtcdClientSpecs.etcd.talos.dev!++
   `,
   security: `
     ImageVerificationRules.security.talos.dev TUFTrustedRoots.security.talos.dev
@@ -154,11 +177,25 @@ const TYPES: Readonly<Record<string, string>> = {
     LVMRefreshRequests.storage.talos.dev+ LVMValidationErrors.storage.talos.dev+
     LVMVolumeGroupSpecs.storage.talos.dev+ LVMVolumeGroupStatuses.storage.talos.dev+
     MDArraySpecs.storage.talos.dev+ MDArrayStatuses.storage.talos.dev+
-    MDRefreshRequests.storage.talos.dev+
+    MDRefreshRequests.storage.talos.dev+ StoragePoolSpecs.storage.talos.dev++
+    StoragePoolStatuses.storage.talos.dev++ StoragePoolVolumeSpecs.storage.talos.dev++
+    StoragePoolVolumeStatuses.storage.talos.dev++
   `,
 };
 
-/** All types, by their name. */
+/** The types that were sensitive up to Talos 1.14 and are no longer. */
+const PUBLIC_SINCE_15 = ["CertSANs", "NodeLabelSpecs", "NodeTaintSpecs"];
+
+/** The sensitive types that Talos 1.15 can redact. Many of them were not sensitive before. */
+const REDACTABLE = `
+  APIServerConfigs AdmissionControlConfigs BGPInstanceConfigs BootstrapManifestsConfigs
+  CloudInitSpecs CloudInitStatuses ContainerInstanceSpecs ContainerSpecs ControllerManagerConfigs
+  DiscoveryConfigs Environments ExtraManifestsConfigs KubeletConfigs KubeletSpecs LinkSpecs Manifests
+  MetaKeys OperatorSpecs PlatformConfigs ProbeSpecs RegistryConfigs SchedulerConfigs StaticPods
+  UniqueMachineTokens VirtualMachineSpecs VolumeConfigs
+`.trim().split(/\s+/);
+
+/** All types, by their name, with their sensitivity up to Talos 1.14. */
 export const MACHINE_KINDS: ReadonlyMap<string, MachineKind> = new Map(
   Object.entries(TYPES).flatMap(([namespace, words]) =>
     words.trim().split(/\s+/).map((word): [string, MachineKind] => {
@@ -207,7 +244,12 @@ const definitions = new Map<number, readonly RawResource[]>();
 /** The type of this name, when Talos of this version has it. */
 export function findMachineKind(type: string, version: string): MachineKind | undefined {
   const kind = MACHINE_KINDS.get(type);
-  return kind !== undefined && kind.since <= talosMinor(version) ? kind : undefined;
+  if (kind === undefined || kind.since > talosMinor(version)) return undefined;
+  if (!redactsResources(version)) return kind;
+  const plural = type.split(".")[0] ?? "";
+  const redactable = REDACTABLE.includes(plural);
+  const sensitive = redactable || kind.sensitive && !PUBLIC_SINCE_15.includes(plural);
+  return { ...kind, sensitive, redactable };
 }
 
 /** The ResourceDefinitions of a Talos version. They are cached and shared by all machines. */
@@ -216,8 +258,8 @@ export function resourceDefinitions(version: string): readonly RawResource[] {
   const known = definitions.get(minor);
   if (known !== undefined) return known;
   const own = { namespace: "meta", type: RESOURCE_DEFINITION, sensitive: false, since: 0 };
-  const made = [own, ...MACHINE_KINDS.values()].filter(({ since }) => since <= minor)
-    .map(definitionOf);
+  const kinds = [...MACHINE_KINDS.keys()].flatMap((type) => findMachineKind(type, version) ?? []);
+  const made = [own, ...kinds].map(definitionOf);
   definitions.set(minor, made);
   return made;
 }

@@ -48,6 +48,7 @@ const PLATFORMS: Readonly<Record<string, Platform>> = {
 /** Boards by the image of their overlays, then by the first version of Talos that has them. */
 const BOARDS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   "siderolabs/sbc-allwinner": { "1.7.0": ["bananapi_m64", "libretech_all_h3_cc_h5", "pine64"] },
+  "siderolabs/sbc-freescale": { "1.15.0": ["outsight-alb2"] },
   "siderolabs/sbc-jetson": { "1.7.0": ["jetson_nano"] },
   "siderolabs/sbc-raspberrypi": {
     "1.7.0": ["rpi_generic"],
@@ -69,6 +70,7 @@ const BOARDS: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     "1.10.0": ["orangepi-5-plus", "rock5a", "rockpro64"],
     "1.12.0": ["odroid-m1", "orangepi-5-max", "radxa-zero-3e", "rock3b", "rock5t"],
     "1.13.0": ["friendlyelec-cm3588-nas", "rock5b-plus"],
+    "1.15.0": ["rockpi-e", "soquartz-cm4"],
   },
 };
 

@@ -3,8 +3,8 @@
 /**
  * Restarts kube-proxy, the CNI, CoreDNS and this server's pods during a Kubernetes CA rotation.
  *
- * Pods read `ca.crt` when they start, and Talos puts only the issuing CA into it. So a restart helps
- * only after the control planes have switched, and the probes take their baseline before that.
+ * Pods read `ca.crt` when they start, and Talos up to 1.14 puts only the issuing CA into it. So they
+ * restart after the control planes have switched, and the probes take their baseline before that.
  *
  * @module
  */

@@ -56,6 +56,7 @@ export const ALLOWED_METHODS: readonly AllowedMethod[] = [
     cosi.resource.State/Get cosi.resource.State/List cosi.resource.State/Watch
     inspect.InspectService/ControllerRuntimeDependencies
     machine.ImageService/List machine.ImageService/Verify machine.StorageService/Statfs
+    machine.ContentLibraryService/List machine.StoragePoolService/List
     storage.StorageService/Disks time.TimeService/Time`,
   ),
   // Talos runs the checks with the caller's role and needs a kubeconfig for them, which stays on the
@@ -66,7 +67,8 @@ export const ALLOWED_METHODS: readonly AllowedMethod[] = [
     "os:operator",
     `
     EtcdAlarmDisarm EtcdDefragment EtcdSnapshot ImagePull Reboot Restart ServiceRestart ServiceStart
-    ServiceStop Shutdown machine.ImageService/Pull`,
+    ServiceStop Shutdown machine.ImageService/Pull machine.ContentLibraryService/Delete
+    machine.HypervisorService/Start machine.HypervisorService/Stop machine.HypervisorService/Reboot`,
   ),
   // Read and Copy are for fixed paths only, see `secrets.ts`.
   ...passed(
@@ -76,6 +78,8 @@ export const ALLOWED_METHODS: readonly AllowedMethod[] = [
   ),
   // A packet capture contains the machine's kernel log and its join requests.
   ...passed("Admin", "os:operator", "PacketCapture"),
+  // The screen of a virtual machine can show anything.
+  ...passed("Admin", "os:admin", "machine.HypervisorService/Screenshot"),
 ];
 
 /** The reason why reading files from a machine is refused. */
@@ -118,6 +122,11 @@ const INSTEAD: readonly (readonly [methods: string, advice: string])[] = [
   [
     "machine.ImageService/Import machine.ImageService/Remove",
     'push the image to a registry and run "talosctl image pull"; the kubelet removes unused ones',
+  ],
+  [
+    `machine.HypervisorService/ConsoleStream machine.HypervisorService/VNCStream
+     machine.ContentLibraryService/Upload machine.StoragePoolService/Delete`,
+    'it needs a direct connection; an Admin gets one with "batuta ctl talosconfig CLUSTER --break-glass"',
   ],
   ["time.TimeService/TimeCheck", 'run "talosctl time" without --check'],
 ];

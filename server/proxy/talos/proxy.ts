@@ -200,8 +200,8 @@ export class TalosProxy {
   ): Promise<void> {
     const { connections, authorizer, state } = this.#options;
     const known = (): readonly string[] => knownTokens(state, node.machineId);
-    const requireOperator = (): void =>
-      authorizer.require(authorizer.principalOf(call), "Operator", node.cluster);
+    const requireRole = (role: "Operator" | "Admin"): void =>
+      authorizer.require(authorizer.principalOf(call), role, node.cluster);
     const options = {
       // The caller's metadata is dropped: it has a signature, and could set a role or a next hop.
       metadata: { "talos-role": method.talosRole },
@@ -211,7 +211,7 @@ export class TalosProxy {
     try {
       await connections.use(node, async (channel) => {
         const { path } = method;
-        const replies = repliesOf({ channel, path, request, options, known, requireOperator });
+        const replies = repliesOf({ channel, path, request, options, known, requireRole });
         for await (const reply of replies) await take(reply);
       });
       if (method.path.endsWith("/Shutdown")) await this.#options.onShutdown?.(node.machineId);

@@ -19,6 +19,7 @@ import {
   State,
   WatchResponseSchema,
 } from "../../../proto/gen/cosi/resource_pb.ts";
+import { MachineService } from "../../../proto/gen/talos/machine_pb.ts";
 import { LayerSchema } from "../../../proto/gen/talos/resource/extensions_pb.ts";
 import { LinkStatusSpecSchema } from "../../../proto/gen/talos/resource/network_pb.ts";
 import { KernelCmdlineSpecSchema } from "../../../proto/gen/talos/resource/runtime_pb.ts";
@@ -27,7 +28,7 @@ import { ResourceDefinition } from "../../../resources/system/meta.ts";
 import { type CallOptions, type Channel, createClient } from "../../../lib/rpc/client.ts";
 import { decodeMessage, encodeMessage } from "../../../lib/rpc/grpc/service.ts";
 
-/** Types that Talos shows to readers although they contain secrets, and the kind of secret. */
+/** Types that Talos up to 1.14 shows to readers although they contain secrets, and the kind of secret. */
 const WITHHELD: ReadonlyMap<string, string> = new Map([
   ["metakeys.runtime.talos.dev", "the node token"],
   ["uniquemachinetokens.runtime.talos.dev", "the node token"],
@@ -51,9 +52,13 @@ const OF_PATCHES: ReadonlySet<string> = new Set([
   "containerspecs",
   "controllermanagerconfigs",
   "etcdconfigs",
+  "etcdservicespecs",
   "etcdspecs",
+  "inlinedatavolumestatuses",
+  "probespecs",
   "schedulerconfigs",
   "staticpods",
+  "virtualmachinedomainspecs",
 ]);
 
 /** Commonly used types, which are forwarded with their {@linkcode SECRET_FIELDS} redacted. */
@@ -69,6 +74,8 @@ const SECRET_FIELDS: ReadonlySet<string> = new Set(["privateKey", "presharedKey"
 /**
  * Refuses a resource type that contains secrets. The machine reports which types are sensitive, but
  * the proxy enforces this: in maintenance mode or without RBAC, Talos shows everything.
+ *
+ * Talos 1.15 marks most types that repeat patches as sensitive. They pass if the machine redacts.
  */
 export async function refuseSecretType(
   type: string,
@@ -77,12 +84,20 @@ export async function refuseSecretType(
 ): Promise<void> {
   const id = type.toLowerCase();
   if (type === ResourceDefinition.type) return;
-  if (!WITHHELD.has(id) && !await isSensitive(id, channel, options)) return;
+  if (!WITHHELD.has(id)) {
+    if (!await isSensitive(id, channel, options)) return;
+    if (repeatsPatches(id) && await canRedact(channel, options)) return;
+  }
   throw new CodedError(
     "permissionDenied",
     `Cannot read ${type} through the server: they hold ${WITHHELD.get(id) ?? "secrets"}; ` +
       '"batuta ctl get configpatches" and "batuta ctl get machinestatuses" show how a machine is set up',
   );
+}
+
+async function canRedact(channel: Channel, options: CallOptions): Promise<boolean> {
+  const { messages } = await createClient(MachineService, channel).version({}, options);
+  return messages[0]?.features?.resourceRedaction === true;
 }
 
 async function isSensitive(id: string, channel: Channel, options: CallOptions): Promise<boolean> {

@@ -19,7 +19,12 @@ import {
   WatchRequestSchema,
 } from "../../../proto/gen/cosi/resource_pb.ts";
 import { HealthCheckRequestSchema } from "../../../proto/gen/talos/cluster_pb.ts";
-import { CopyRequestSchema, ReadRequestSchema } from "../../../proto/gen/talos/machine_pb.ts";
+import {
+  CopyRequestSchema,
+  LogKind,
+  LogsRequestSchema,
+  ReadRequestSchema,
+} from "../../../proto/gen/talos/machine_pb.ts";
 import type { CallOptions, Channel } from "../../../lib/rpc/client.ts";
 import { decodeRequest, encodeMessage, mapStream } from "../../../lib/rpc/grpc/service.ts";
 import { redactLog, redactRecord } from "./log_lines.ts";
@@ -31,11 +36,11 @@ export interface MachineCall {
   readonly channel: Channel;
   readonly path: string;
   readonly request: Uint8Array;
-  readonly options: CallOptions;
+  readonly options: CallOptions & { readonly metadata: Readonly<Record<string, string>> };
   /** The tokens that this machine may know, at this moment. */
   readonly known: () => readonly string[];
-  /** Throws unless the caller is an Operator of this machine. */
-  requireOperator(): void;
+  /** Throws unless the caller has the role for this machine. */
+  requireRole(role: "Operator" | "Admin"): void;
 }
 
 /** `talosctl reboot` reads this file to detect that the machine has rebooted. */
@@ -43,6 +48,9 @@ const BOOT_ID = "/proc/sys/kernel/random/boot_id";
 
 /** `talosctl cgroups` copies these two directories: resource usage and block device names. */
 const CGROUP_DIRECTORIES = ["/sys/fs/cgroup", "/sys/dev/block"];
+
+/** Talos 1.15 then redacts a sensitive resource or refuses it, whatever the role. */
+const REDACTION = { "x-talos-dev-redact": "enforce" };
 
 /** Makes the call and yields its redacted replies. */
 export function repliesOf(call: MachineCall): AsyncIterable<Uint8Array> {
@@ -66,7 +74,7 @@ function cleanedReplies(call: MachineCall): AsyncIterable<Uint8Array> {
     case "/cluster.ClusterService/HealthCheck":
       return checkHealth(call);
     case "/machine.MachineService/Logs":
-      return redactLog(exchange(call), call.known);
+      return redactLog(readLog(call), call.known);
     case "/machine.MachineService/Dmesg":
       return mapStream(exchange(call), (record) => redactRecord(record, call.known()));
     default:
@@ -101,11 +109,24 @@ async function* readResources(
   schema: typeof GetRequestSchema | typeof ListRequestSchema | typeof WatchRequestSchema,
 ): AsyncGenerator<Uint8Array> {
   const request = decodeRequest(schema, call.request);
-  if (repeatsPatches(request.type)) call.requireOperator();
+  if (repeatsPatches(request.type)) call.requireRole("Operator");
   await refuseSecretType(request.type, call.channel, call.options);
-  for await (const reply of exchangeValidated(call, schema, request)) {
+  for await (const reply of exchangeValidated(withMetadata(call, REDACTION), schema, request)) {
     yield cleanResources(reply, request.type, schema === WatchRequestSchema);
   }
+}
+
+/** The serial console of a virtual machine can show anything, so Talos keeps it for administrators. */
+function readLog(call: MachineCall): AsyncIterable<Uint8Array> {
+  const request = decodeRequest(LogsRequestSchema, call.request);
+  if (request.kind !== LogKind.VM) return exchangeValidated(call, LogsRequestSchema, request);
+  call.requireRole("Admin");
+  const asAdmin = withMetadata(call, { "talos-role": "os:admin" });
+  return exchangeValidated(asAdmin, LogsRequestSchema, request);
+}
+
+function withMetadata(call: MachineCall, more: Readonly<Record<string, string>>): MachineCall {
+  return { ...call, options: { ...call.options, metadata: { ...call.options.metadata, ...more } } };
 }
 
 function readFile(call: MachineCall): AsyncIterable<Uint8Array> {
