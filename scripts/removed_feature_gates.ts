@@ -63,7 +63,7 @@ function entryOf(minor: number, names: Set<string>): string {
 
 if (import.meta.main) {
   const newest = Number(Deno.args[0]);
-  if (!(newest > OLDEST_MINOR)) throw new Error("Name the newest minor version, such as 37");
+  if (!(newest > OLDEST_MINOR)) throw new Error("Name the newest minor version, such as 38");
   let [entries, before] = ["", await readGates(OLDEST_MINOR)];
   for (let minor = OLDEST_MINOR + 1; minor <= newest; minor++) {
     const gates = await readGates(minor);

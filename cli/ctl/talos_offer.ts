@@ -29,7 +29,8 @@ export function offerTalos(word: string, options: ConnectOptions): Promise<void>
       (offers) => offers.length > 0,
       `check that imageFactory.kubernetesVersions has a version that Talos ${id} supports`,
     );
-    console.log(`Talos ${id} is offered: ${namesOf(offers)}. It is untested with this Batuta.`);
+    const note = isUnknownTalos(id) ? "It is untested with this Batuta" : "It needs no opt-in";
+    console.log(`Talos ${id} is offered: ${namesOf(offers)}. ${note}.`);
   });
 }
 
@@ -44,8 +45,10 @@ export function withdrawTalos(word: string, options: ConnectOptions): Promise<vo
       );
     }
     await removeResource(state, TalosRelease, id);
-    const needsOptIn = ({ spec }: Offers[number]) =>
-      spec.imageFactoryUrl !== "" && isUnknownTalos(id);
+    if (!isUnknownTalos(id)) {
+      return console.log(`The opt-in is removed, but Talos ${id} needs none and stays offered`);
+    }
+    const needsOptIn = ({ spec }: Offers[number]) => spec.imageFactoryUrl !== "";
     const kept = await waitForOffers(
       state,
       id,

@@ -4,18 +4,20 @@
 
 import { defineRules, onWrite } from "../rules.ts";
 import { talosOf } from "./compatibility.ts";
+import { TALOS_MINORS } from "./minors.ts";
 import { isNextTalos, NEXT_TALOS, TalosRelease } from "./talos_release.ts";
 import { OfferedTalosVersion } from "./talos_version.ts";
 
-/** Rules of a TalosRelease. One that is stored stays valid after an upgrade of the server. */
+/** Rules of a TalosRelease. One for a version that needs no opt-in is valid, and has no effect. */
 export const talosReleaseRules = defineRules({
   type: TalosRelease,
   form: [],
   meaning: [onWrite(({ metadata: { id }, stored }, refuse, context) => {
-    if (stored !== undefined) return;
+    const isKnown = TALOS_MINORS.some(({ minor }) => id === `1.${minor}`);
+    if (stored !== undefined || isKnown) return;
     if (id !== NEXT_TALOS) {
       const rule =
-        `must be the next minor version, ${NEXT_TALOS}: earlier versions need no opt-in, and later ones need a newer Batuta`;
+        `must be the next minor version, ${NEXT_TALOS}: later ones need a newer Batuta`;
       return refuse("metadata.id", rule, id);
     }
     const releases = context.list(OfferedTalosVersion)

@@ -60,6 +60,8 @@ Deno.test("a newer Talos needs no newer server", async (t) => {
       const operator = await site.server.as("operator", "Operator");
       await rejects(putResource(operator.state, TalosRelease, { id: "1.16", spec: {} }), /Admin/);
       match(await ctl("talos-release offer 1.17"), /must be the next minor version/);
+      match(await ctl("talos-release offer 1.15"), /is offered: .* It needs no opt-in/);
+      match(await ctl("talos-release withdraw 1.15"), /needs none and stays offered/);
       const offer = await ctl("talos-release offer v1.16");
       assertShown("docs/clusters/upgrade.md", "is offered", offer);
       match(await ctl(upgrade), /Talos 1\.16\.0 is untested/);

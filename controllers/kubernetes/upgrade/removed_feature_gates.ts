@@ -47,4 +47,14 @@ export const REMOVED_FEATURE_GATES: Readonly<Record<number, string>> = {
     ResilientWatchCacheInitialization RetryGenerateName SchedulerQueueingHints
     SidecarContainers StreamingCollectionEncodingToJSON StreamingCollectionEncodingToProtobuf
     StructuredAuthenticationConfiguration WorkloadAwarePreemption`,
+  38: `AggregatedDiscoveryRemoveBetaType AllowOverwriteTerminationGracePeriodSeconds
+    CRDValidationRatcheting CustomResourceFieldSelectors DisableAllocatorDualWrite
+    DynamicResourceAllocation ExecProbeTimeout InPlacePodVerticalScaling JobManagedBy
+    KubeletTracing MatchLabelKeysInPodAffinity MultiCIDRServiceAllocator NFTablesProxyMode
+    NodeSwap PodGroupPreemptionPolicy PodSchedulingReadiness PreferSameTrafficDistribution
+    RecoverVolumeExpansionFailure RecursiveReadOnlyMounts
+    RelaxedEnvironmentVariableValidation SeparateTaintEvictionController
+    ServiceAccountTokenJTI ServiceAccountTokenNodeBinding
+    ServiceAccountTokenNodeBindingValidation ServiceAccountTokenPodNodeInfo
+    SupplementalGroupsPolicy WinDSR WinOverlay WindowsHostNetwork`,
 };

@@ -142,7 +142,7 @@ const quantity = scalar(
 /** The resources of a control plane component. */
 export const RESOURCES = mapOf(mapOf(quantity));
 
-/** The top level of `kubelet.config.k8s.io/v1beta1` KubeletConfiguration, as of Kubernetes 1.37. */
+/** The top level of `kubelet.config.k8s.io/v1beta1` KubeletConfiguration, as of Kubernetes 1.38. */
 export const KUBELET = struct({
   [
     `enableServer rotateCertificates serverTLSBootstrap enableDebuggingHandlers
@@ -159,7 +159,8 @@ export const KUBELET = struct({
     hairpinMode podCIDR resolvConf contentType containerLogMaxSize reservedSystemCPUs
     showHiddenMetricsForVersion systemReservedCgroup kubeReservedCgroup volumePluginDir providerID
     containerRuntimeEndpoint imageServiceEndpoint imagePullCredentialsVerificationPolicy
-    configMapAndSecretChangeDetectionStrategy memoryReservationPolicy`
+    configMapAndSecretChangeDetectionStrategy memoryReservationPolicy
+    clientCertificateKeyAlgorithm serverCertificateKeyAlgorithm`
   ]: text,
   [
     `syncFrequency fileCheckFrequency httpCheckFrequency streamingConnectionIdleTimeout
