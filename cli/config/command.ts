@@ -181,7 +181,10 @@ function convertCommand(): CommandUnknownOpts {
       "print a configuration with the documents of a newer Talos, and name the settings that stay",
     )
     .argument("<file>", 'machine configuration file, or "-" for standard input')
-    .option("--talos-version <version>", "Talos version to convert for (default: the newest known)")
+    .option(
+      "--talos-version <version>",
+      "Talos version to convert for (default: 1.14, or 1.15 if the file or its installer is for 1.15)",
+    )
     .action(withPlainErrors(async (file: string, flags: { readonly talosVersion?: string }) => {
       const { migrateConfig } = await import("../../talos/config/convert/migration.ts");
       const text = readText(file);

@@ -33,7 +33,7 @@ const PRESET_NAMES: readonly string[] = HEALTH_CHECK_PRESETS.map(({ name }) => n
 const URL_SYNTAX = "a URL such as https://192.0.2.10:6443";
 
 const SECRET_DOCUMENT =
-  /^(?:(?:DiscoveryIdentity|Kube(?:Cluster|APIServerCA|AggregatorCA|ServiceAccount))Config|KubeEtcdEncryptionConfig(?:\+identity)?)$/;
+  /^(?:(?:DiscoveryIdentity|EtcdCA|Kube(?:Cluster|APIServerCA|AggregatorCA|ServiceAccount))Config|KubeEtcdEncryptionConfig(?:\+aescbc)?(?:\+identity)?)$/;
 
 /** All settings, by the name of their field in {@linkcode Settings}. */
 export const SETTINGS = {
@@ -98,7 +98,7 @@ export const SETTINGS = {
     key: "batuta.altlinux.org/secret-documents",
     label: "Secret documents",
     group: "Adoption",
-    description: "the Talos 1.14 documents that hold its identity and secrets, or `none`. " +
+    description: "the Talos documents that hold its identity and secrets, or `none`. " +
       "The rest is in v1alpha1. An adoption sets it.",
     isPerMachine: true,
     syntax: [

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { encodeConfig, loadConfig } from "./config_load.ts";
-import { goldenFiles, goldenFolders, goldenTest, readGolden } from "./testing.ts";
+import { goldenFiles, goldenFolders, goldenTest, readGolden, withSingleQuotes } from "./testing.ts";
 
 /** Examples that leave out a field which is always printed. */
 const INCOMPLETE = /^volumeconfig_tpm_encryption_(?:no_options|with_pcr)/;
@@ -13,7 +13,7 @@ goldenTest("encodeConfig() reproduces the golden examples of all documents", () 
       if (file.startsWith("args_") || file.includes("_redacted")) continue;
       const text = readGolden(`talos/types/${folder}/${file}`);
       const printed = encodeConfig(loadConfig(text));
-      if (!INCOMPLETE.test(file)) assert.equal(printed, text, file);
+      if (!INCOMPLETE.test(file)) assert.equal(printed, withSingleQuotes(text), file);
       assert.equal(encodeConfig(loadConfig(printed)), printed, file);
     }
   }
@@ -67,3 +67,9 @@ for (const [name, text, message] of REFUSED) {
     assert.throws(() => loadConfig(text), { code: "invalidArgument", message });
   });
 }
+
+Deno.test("encodeConfig() keeps an empty list of destinations, which closes a link", () => {
+  const text = "apiVersion: v1alpha1\nkind: NetworkLinkIngressConfig\nname: a\n" +
+    "destinationAddresses: []\n";
+  assert.equal(encodeConfig(loadConfig(text)), text);
+});

@@ -176,8 +176,8 @@ export interface EtcdSettings {
 export function etcdSettingsOf(
   documents: readonly Pick<ConfigDocument, "kind" | "value">[],
 ): EtcdSettings {
-  const etcd = documentOf(documents, "EtcdMemberConfig") ??
-    lookup(documentOf(documents, MAIN_KIND), ["cluster", "etcd"]);
+  const section = lookup(documentOf(documents, MAIN_KIND), ["cluster", "etcd"]);
+  const etcd = documentOf(documents, "EtcdMemberConfig") ?? section;
   const flags = lookup(etcd, ["extraArgs"]);
   const entries = flags instanceof Map ? [...flags] : Object.entries(isRecord(flags) ? flags : {});
   const advertised = asTexts(lookup(etcd, ["advertisedSubnets"]));
@@ -186,7 +186,7 @@ export function etcdSettingsOf(
     extraArgs: Object.fromEntries(
       entries.map(([name, value]) => [name, [value ?? ""].flat().map(String)]),
     ),
-    advertisedSubnets: advertised.length > 0 ? advertised : asTexts([lookup(etcd, ["subnet"])]),
+    advertisedSubnets: advertised.length > 0 ? advertised : asTexts([lookup(section, ["subnet"])]),
     listenSubnets: asTexts(lookup(etcd, ["listenSubnets"])),
   };
 }

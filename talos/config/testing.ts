@@ -31,6 +31,14 @@ export function goldenFiles(path: string): string[] {
     .filter(({ isFile }) => isFile).map(({ name }) => name).sort();
 }
 
+/**
+ * Since 1.15 the library puts YAML 1.1's booleans and base-60 numbers in double quotes. We keep the
+ * single quotes of its earlier versions, because the bytes of a stored configuration must not change.
+ */
+export function withSingleQuotes(text: string): string {
+  return text.replace(/(?<=: |- )"(on|off|yes|no|\d+(?::[0-5]?\d)+(?:\.\d*)?)"$/gm, "'$1'");
+}
+
 function pathOf(path: string): string {
   return `${findRecording("data")}/${path}`;
 }

@@ -28,6 +28,8 @@ const OF_ALL_NODES = [
   "machine: {network: {kubespan: {enabled: true, mtu: 1400, harvestExtraEndpoints: true, filters: {endpoints: [0.0.0.0/0]}}}, time: {servers: [/dev/ptp0]}}",
   "machine: {time: {bootTimeout: 1m}, features: {kubePrism: {enabled: false}, hostDNS: {enabled: false, forwardKubeDNSToHost: false}}}",
   "machine: {kubelet: {extraMounts: [{destination: /var/a, source: /var/a, type: bind}], nodeIP: {validSubnets: [192.0.2.0/24]}}}",
+  "machine: {seccompProfiles: [{name: a.json, value: {defaultAction: SCMP_ACT_LOG}}]}",
+  "machine: {time: {servers: [ntp.example.org, /dev/ptp0]}}",
   "machine: {kubelet: {disableManifestsDirectory: false}}",
   "cluster: {allowSchedulingOnControlPlanes: true, network: {cni: {name: none}}, proxy: {disabled: true}, coreDNS: {disabled: true}}",
   "cluster: {network: {cni: {name: custom, urls: ['https://example.org/cni.yaml']}, podSubnets: {$patch: delete}}}",
@@ -47,6 +49,8 @@ cluster:
   controllerManager: {extraArgs: {bind-address: 0.0.0.0}}
   inlineManifests: [{name: a, contents: "kind: Namespace"}]`,
   "machine: {features: {kubernetesTalosAPIAccess: {enabled: true}}}",
+  "cluster: {etcd: {image: 'etcd:v3.7.5', extraArgs: {election-timeout: '5000'}, advertisedSubnets: [192.0.2.0/24]}}",
+  "cluster: {etcd: {subnet: 192.0.2.0/24}}",
   "cluster: {apiServer: {extraArgs: {oidc-issuer-url: 'https://id.example.org'}}}",
   "cluster: {apiServer: {extraVolumes: [{hostPath: /var/a, mountPath: /a}]}, proxy: {extraArgs: {v: '2'}}}",
   "cluster: {apiServer: {admissionControl: {$patch: delete}, auditPolicy: {$patch: delete}}}",
@@ -87,7 +91,7 @@ Deno.test("a converted configuration has the same effects in Talos's library (ne
     build.program,
     cases.flatMap(([role, patch]) => {
       const config = renderConfig(bundle, role, [patch], "v1.11.5");
-      return [config, migrateConfig(config).config].map((each) => ({
+      return [config, migrateConfig(config, "1.15.0").config].map((each) => ({
         config: each,
         effects: true,
       }));

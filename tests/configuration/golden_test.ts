@@ -9,7 +9,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 
 /** The release whose files are those that the tests were written for. */
-const MODULE = "github.com/siderolabs/talos/pkg/machinery@v1.14.1";
+const MODULE = "github.com/siderolabs/talos/pkg/machinery@v1.15.0";
 
 /** Maps the folder names that the tests use to the module's folders under `config/`. */
 const FOLDERS: Readonly<Record<string, string>> = {
@@ -20,7 +20,8 @@ const FOLDERS: Readonly<Record<string, string>> = {
   secrets: "generate/secrets/testdata",
   "types/extensions": "types/runtime/extensions/testdata",
   ...Object.fromEntries(
-    "block cluster cri hardware k8s meta network runtime security siderolink storage".split(" ")
+    "block cluster cri etcd hardware hypervisor k8s meta network runtime security siderolink storage"
+      .split(" ")
       .map((group) => [`types/${group}`, `types/${group}/testdata`]),
   ),
 };
@@ -50,8 +51,6 @@ async function layOut(folder: string, module: string): Promise<void> {
   for await (const { name } of Deno.readDir(join(module, "config", stability))) {
     await link(`stability/${name}`, `${stability}/${name}`);
   }
-  // This release has no files for v1.15, which are identical to those for v1.14.
-  await link("stability/v1.15", `${stability}/v1.14`);
 }
 
 const module = await findModule();
@@ -72,7 +71,7 @@ Deno.test({
       }).output();
       const text = new TextDecoder().decode(stdout);
       assert.ok(success, text.slice(-4000) + new TextDecoder().decode(stderr));
-      assert.match(text, /generateConfig\(\) gives the golden worker of contract 1\.15 \.\.\. ok/);
+      assert.match(text, /generateConfig\(\) gives the golden worker of contract 1\.14 \.\.\. ok/);
     } finally {
       await Deno.remove(folder, { recursive: true });
     }

@@ -2,6 +2,7 @@
 
 /** Runs Talos's configuration library as a helper process that tests can query. @module */
 
+import { withSingleQuotes } from "../../talos/config/testing.ts";
 import { askGoProgram, buildGoProgram, type GoBuild } from "../support/go_program.ts";
 
 /** A request to the helper; see `main.go`. */
@@ -42,11 +43,17 @@ export function buildMachinery(): Promise<GoBuild> {
 }
 
 /** Sends all requests to one run of the helper. */
-export function askMachinery(
+export async function askMachinery(
   program: string,
   questions: readonly Question[],
 ): Promise<Answer[]> {
-  return askGoProgram(program, questions);
+  const answers = await askGoProgram<Answer>(program, questions);
+  return answers.map((answer) => {
+    const texts = (["generated", "redacted", "diff"] as const).flatMap((name) =>
+      answer[name] === undefined ? [] : [[name, withSingleQuotes(answer[name])]]
+    );
+    return { ...answer, ...Object.fromEntries(texts) };
+  });
 }
 
 /** A new bundle of secrets for a contract, in YAML. */

@@ -25,7 +25,7 @@ const program = build.program;
 const NOTE = program === undefined ? ` (skipped: ${build.reason})` : "";
 
 Deno.test({
-  name: `generateConfig() gives what Talos's library gives for contracts 1.0 to 1.14${NOTE}`,
+  name: `generateConfig() gives what Talos's library gives for contracts 1.0 to 1.15${NOTE}`,
   ignore: program === undefined,
   async fn() {
     if (program === undefined) return;
@@ -58,7 +58,7 @@ async function makeCases(folder: string): Promise<Case[]> {
   const cases: Case[] = [];
   // Words that YAML 1.1 takes for booleans are left out: versions of the library quote them differently.
   let bundle = await generateBundle({ contract: parseContract("v1.2"), nowMs: Date.now() });
-  for (let minor = 0; minor <= 14; minor++) {
+  for (let minor = 0; minor <= 15; minor++) {
     const contract = parseContract(`v1.${minor}`);
     // Generating secrets is slow, so do it only for the contracts that change them.
     if (minor === 3 || minor === 7) bundle = await generateBundle({ contract, nowMs: Date.now() });
@@ -89,6 +89,28 @@ async function makeCases(folder: string): Promise<Case[]> {
         },
       });
     }
+  }
+  const { bootstrapToken, secretboxEncryptionSecret: aescbcEncryptionSecret = "" } = bundle.secrets;
+  const withAescbc = { ...bundle, secrets: { bootstrapToken, aescbcEncryptionSecret } };
+  const bundleFile = join(folder, "bundle-aescbc.yaml");
+  await Deno.writeTextFile(bundleFile, bundleToYaml(withAescbc));
+  for (const contract of ["v1.14", "v1.15"]) {
+    const input = {
+      clusterName: "alpha",
+      endpoint: "https://cp.example.org:6443",
+      kubernetesVersion: "1.33.1",
+      machineType: "controlplane",
+      options: { installDisk: "/dev/sda" },
+    } as const;
+    const config = generateConfig({
+      ...input,
+      bundle: withAescbc,
+      contract: parseContract(contract),
+    });
+    cases.push({
+      name: `contract ${contract} with an AES-CBC key`,
+      question: { ...input, bundleFile, contract, config },
+    });
   }
   return cases;
 }

@@ -18,7 +18,8 @@ const BASES = [
   { contract: "v1.12", machineType: "worker", mode: "cloud", strict: true },
   { contract: "v1.13", machineType: "controlplane", mode: "metal", strict: false },
   { contract: "v1.14", machineType: "controlplane", mode: "metal", strict: false },
-  { contract: "v1.14", machineType: "worker", mode: "metal", strict: true },
+  { contract: "v1.15", machineType: "controlplane", mode: "metal", strict: false },
+  { contract: "v1.15", machineType: "worker", mode: "metal", strict: true },
 ] as const;
 
 const PATCHES = [...MERGED, ...JSON_PATCHES];

@@ -10,6 +10,7 @@ import { type AdoptionPlan, planAdoption } from "../../../talos/config/adoption/
 import { JOIN, machinesOf } from "../../../talos/config/adoption/testing.ts";
 import { loadConfig } from "../../../talos/config/config_load.ts";
 import { contractOf } from "../../../talos/config/contract.ts";
+import { migrateConfig } from "../../../talos/config/convert/migration.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import { generateConfig } from "../../../talos/config/generate/generate.ts";
 import type { MachineType } from "../../../talos/config/generate/input.ts";
@@ -47,7 +48,11 @@ function document(kind: string, fields: object): object {
 
 /** Plans the adoption, and asserts that the server generates what the machines run. */
 function adopt(...configs: string[]): AdoptionPlan {
-  const plan = planAdoption(machinesOf(configs), JOIN);
+  return adoptOn("1.14.0", ...configs);
+}
+
+function adoptOn(talosVersion: string, ...configs: string[]): AdoptionPlan {
+  const plan = planAdoption(machinesOf(configs, talosVersion), JOIN);
   deepStrictEqual(plan.blockers, []);
   for (const { stored } of plan.patches) checkUserPatch(stored);
   for (const machine of plan.machines) {
@@ -210,11 +215,11 @@ Deno.test("a raised contract keeps every secret, and the patches for the old one
   for (const bundle of [BUNDLE, AESCBC]) {
     const config = configOf("controlplane", 9, [own], bundle);
     const plan = planAdoption(machinesOf([config]), JOIN, contractOf(1, 9));
-    for (const contract of ["v1.12", "v1.14"]) {
+    for (const contract of ["v1.12", "v1.14", "v1.15"]) {
       const raised = generateFirst(plan, { contract });
       deepStrictEqual(identityOf(raised), identityOf(config));
       strictEqual(/aescbcEncryptionSecret: /.test(raised), bundle === AESCBC);
-      strictEqual(/kind: KubeletConfig/.test(raised), contract === "v1.14");
+      strictEqual(/kind: KubeletConfig/.test(raised), contract !== "v1.12");
       strictEqual(configFacts(parseDocuments(raised)).hostname, "one");
       deepStrictEqual(risksOf(plan, { contract }), []);
     }
@@ -242,6 +247,40 @@ Deno.test("moving the etcd key to its document passes the risk check", () => {
       move("KubeEtcdEncryptionConfig+identity"),
     ).join(),
     /^refused: .*from aescbc key1, identity to secretbox key1/,
+  );
+});
+
+Deno.test("an AES-CBC key keeps its provider, also the one that Talos 1.14.0 gave it", () => {
+  const config = configOf("controlplane", 14, [], AESCBC);
+  match(config, /- aescbc:\n +keys:\n +- name: key1/);
+  const old = configOf("controlplane", 13, [], AESCBC);
+  const forms = {
+    "KubeEtcdEncryptionConfig+aescbc": config,
+    "KubeEtcdEncryptionConfig+aescbc+identity": migrateConfig(old).config,
+    "KubeEtcdEncryptionConfig": config.replace("- aescbc:", "- secretbox:"),
+  };
+  for (const [form, running] of Object.entries(forms)) {
+    const plan = adopt(running);
+    deepStrictEqual([plan.layout.at(-1), plan.bundle.secrets], [form, AESCBC.secrets]);
+  }
+  const annotations = {
+    [SETTINGS.secretDocuments.key]: "KubeEtcdEncryptionConfig+aescbc+identity",
+  };
+  deepStrictEqual(risksOf(adopt(old), { annotations }), []);
+});
+
+Deno.test("a cluster with etcd's documents is adopted, whichever contract it began with", () => {
+  const flags = { extraArgs: { "election-timeout": "5000" } };
+  const fresh = configOf("controlplane", 15, [document("EtcdMemberConfig", flags)]);
+  const plan = adoptOn("1.15.0", fresh, configOf("worker", 15));
+  deepStrictEqual([plan.contract, plan.layout.at(-1)], [contractOf(1, 15), "EtcdCAConfig"]);
+  deepStrictEqual(plan.bundle.certs.etcd, BUNDLE.certs.etcd);
+  const old = configOf("controlplane", 14, [{ cluster: { etcd: flags } }]);
+  strictEqual(adoptOn("1.15.0", old).layout.includes("EtcdCAConfig"), false);
+  const converted = adoptOn("1.15.0", migrateConfig(old, "1.15.0").config);
+  deepStrictEqual(
+    [converted.contract, converted.layout.at(-1)],
+    [contractOf(1, 14), "EtcdCAConfig"],
   );
 });
 

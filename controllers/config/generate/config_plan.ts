@@ -289,7 +289,7 @@ function generate(
   const { labels } = machine.metadata;
   const contract = parseContract(version.spec.version);
   const { initialVersion } = version.spec;
-  // Raising the contract moves no secret: Talos's document for etcd encryption has no AES-CBC key.
+  // Raising the contract moves no secret: the generated encryption has no provider `identity`.
   const layout = install.layout ??
     defaultLayout(initialVersion ? parseContract(initialVersion) : contract);
   const base = generateManagedBase({

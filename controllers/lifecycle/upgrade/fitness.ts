@@ -12,6 +12,7 @@ import { isLowerVersion, talosMinor } from "../../../lib/lang/version.ts";
 import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import type { MachineStatus } from "../../../resources/machine/machine.ts";
 import { whyNoTalosStep } from "../../../resources/talos/compatibility.ts";
+import { etcdSettingsOf } from "../../../talos/config/documents.ts";
 import { validateConfig } from "../../../talos/config/validate/validate.ts";
 import { NODE_MASK_FLAG } from "../../../talos/config/convert/corrections.ts";
 import { MAIN_KIND } from "../../../talos/config/schema/schema.ts";
@@ -54,7 +55,7 @@ function configValue(config: string, ...path: readonly string[]): unknown {
 
 /** Whether a machine configuration sets its own etcd image. */
 export function pinsEtcdImage(config: string): boolean {
-  return Boolean(configValue(config, "cluster", "etcd", "image"));
+  return etcdSettingsOf(documentsOf(config) ?? []).image !== undefined;
 }
 
 /**

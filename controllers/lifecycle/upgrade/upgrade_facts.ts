@@ -66,7 +66,7 @@ export interface UpgradeFacts extends Moment {
   /** The upgrade has failed on some machine of the cluster. */
   readonly hasFailedElsewhere?: boolean;
   readonly drainTimeoutMs: number;
-  /** A patch sets `cluster.etcd.image`, so the etcd version does not follow Talos. */
+  /** A patch sets etcd's image, so the etcd version does not follow Talos. */
   readonly hasPinnedEtcd: () => boolean;
 }
 

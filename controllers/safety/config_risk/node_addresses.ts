@@ -10,6 +10,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { canonicalAddress, parseIp, subnetContains } from "../../../lib/lang/ip.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
+import { etcdSettingsOf } from "../../../talos/config/documents.ts";
 import { pick, pickList, pickText } from "../../../talos/config/validate/checks.ts";
 import type { Risk } from "../risk_decision.ts";
 import {
@@ -49,13 +50,12 @@ export function addressingOf(documents: Documents): Addressing {
   const ofKinds = (pattern: RegExp) =>
     documents.filter(({ kind }) => pattern.test(kind)).map(({ value }) => value);
   const texts = (kind: string, path: string) => textsOf(valueOf(documents, kind, path));
-  const etcd = (field: string) =>
-    isControlPlane(documents) ? textsOf(mainValueOf(documents, `cluster.etcd.${field}`)) : [];
+  const etcd = etcdSettingsOf(isControlPlane(documents) ? documents : []);
   return {
     filters: {
       [NODE_IP]: texts("KubeNodeConfig", NODE_IP),
-      [ETCD_ADVERTISED]: [...etcd("advertisedSubnets"), ...etcd("subnet")],
-      "etcd.listenSubnets": etcd("listenSubnets"),
+      [ETCD_ADVERTISED]: etcd.advertisedSubnets,
+      "etcd.listenSubnets": etcd.listenSubnets,
     },
     fixed: texts("KubeletConfig", "extraArgs.node-ip").flatMap((text) => text.split(",")),
     podSubnets: networkOf(documents, "podSubnets"),

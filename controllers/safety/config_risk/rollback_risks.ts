@@ -9,9 +9,10 @@
 
 import { versionOfImage } from "../../../lib/lang/version.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
+import { etcdSettingsOf } from "../../../talos/config/documents.ts";
 import { COMPONENTS, settingsOf } from "../../../talos/config/kubernetes_components.ts";
 import type { Risk } from "../risk_decision.ts";
-import { type Documents, mainValueOf } from "./fields.ts";
+import type { Documents } from "./fields.ts";
 import { type ConfiguredVolumes, isSameVolume } from "./volumes.ts";
 
 /** The version of etcd and of each Kubernetes component; the whole image if its tag is none. */
@@ -25,7 +26,7 @@ interface Compared {
 /** Reads the versions of a configuration. */
 export function versionsOf(documents: Documents): Versions {
   const images = [
-    ["etcd", String(mainValueOf(documents, "cluster.etcd.image") ?? "")] as const,
+    ["etcd", etcdSettingsOf(documents).image ?? ""] as const,
     ...COMPONENTS.map((name) => [name, settingsOf(documents, name).image] as const),
   ];
   return new Map(images.map(([name, image]) => [name, versionOfImage(image) ?? image]));

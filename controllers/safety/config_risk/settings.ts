@@ -165,8 +165,10 @@ const SETTINGS: readonly Setting[] = [{
   loss: "the other members reject a changed member, and etcd loses its quorum",
   isOfControlPlane: true,
   read: (documents) =>
-    textsOf(mainValueOf(documents, "cluster.etcd.ca.crt"))
-      .map((crt) => createHash("sha256").update(atob(crt).trim()).digest("hex").slice(0, 12)),
+    [
+      ...textsOf(mainValueOf(documents, "cluster.etcd.ca.crt")).map(atob),
+      ...textsOf(valueOf(documents, "EtcdCAConfig", "issuingCA.cert")),
+    ].map((crt) => createHash("sha256").update(crt.trim()).digest("hex").slice(0, 12)),
 }, {
   name: "the encryption of Secrets in etcd",
   loss: "Secrets that a removed provider wrote become unreadable",

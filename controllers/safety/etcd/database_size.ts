@@ -8,8 +8,7 @@ import type {
   EtcdDefragmentationResult,
 } from "../../../proto/gen/batuta/etcd_database_pb.ts";
 import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
-import { MAIN_KIND } from "../../../talos/config/schema/schema.ts";
-import { pick } from "../../../talos/config/validate/checks.ts";
+import { etcdSettingsOf } from "../../../talos/config/documents.ts";
 import { documentsOf } from "../../config/config_text.ts";
 
 /** The sizes of one member's database. */
@@ -80,8 +79,7 @@ export function runningQuotaOf(
 /** etcd's quota according to a machine configuration. */
 export function configuredQuotaOf(config: string): number {
   const documents = config.includes(QUOTA_FLAG) ? documentsOf(config) : undefined;
-  const main = documents?.find(({ kind }) => kind === MAIN_KIND)?.value;
-  const bytes = Number([pick(main, `cluster.etcd.extraArgs.${QUOTA_FLAG}`)].flat().at(-1));
+  const bytes = Number(etcdSettingsOf(documents ?? []).extraArgs[QUOTA_FLAG]?.at(-1));
   // A negative value turns the quota off.
   return bytes < 0 ? Number.MAX_SAFE_INTEGER : bytes || DEFAULT_QUOTA_BYTES;
 }

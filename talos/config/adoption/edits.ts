@@ -122,8 +122,8 @@ function compareValues(
     : compareParts(type, base, target, path);
   // A new and empty mapping or list has no parts, but its presence can have a meaning.
   if (parts !== undefined && (parts.length > 0 || base !== undefined)) return parts;
-  // A merge combines URLs and sizes, and ignores a zero value in a mapping.
-  const isMerged = type.form === "scalar" && (type.scalar === "url" || type.scalar === "size") ||
+  // A merge combines URLs, and ignores a zero value in a mapping.
+  const isMerged = type.form === "scalar" && type.scalar === "url" ||
     isEntry && (!target || typeof target !== "string" || typeof base !== "string");
   return replace(type, base, target, path, isMerged);
 }

@@ -29,8 +29,9 @@ export function whyNoPatch(edit: Edit): string | undefined {
     return `${location} trusts a further CA; finish the CA rotation, or remove that CA`;
   }
   if (kind === "KubeEtcdEncryptionConfig" && path.length > 0) {
-    return `${kind} must encrypt only Secrets, with one secretbox key named key2 that all control ` +
-      "planes share, and optionally the provider identity; finish the key rotation, and re-encrypt";
+    return `${kind} must encrypt only Secrets, with one secretbox key named key2 or aescbc key ` +
+      "named key1 that all control planes share, and optionally the provider identity; finish " +
+      "the key rotation, and re-encrypt";
   }
   return `${location} is not the value that the server generates from the first control plane's ` +
     "secrets, name and endpoint; give all nodes the same value";

@@ -30,10 +30,12 @@ export function identityOf(config: string): ClusterIdentity {
     const value = valueAt(documents.find((each) => each.kind === kind)?.value, path);
     return typeof value === "string" ? value : "";
   };
-  // Since contract 1.14, the name of the key tells which of the two secrets it was made from.
-  const key = (field: string) =>
-    text("KubeEtcdEncryptionConfig", `config.resources.0.providers.0.secretbox.keys.0.${field}`);
-  const [aescbc, secretbox] = key("name") === "key1" ? [key("secret"), ""] : ["", key("secret")];
+  // The name of the key tells which of the two secrets it was made from, whatever its provider.
+  const keyOf = (provider: string, field: string): string =>
+    text("KubeEtcdEncryptionConfig", `config.resources.0.providers.0.${provider}.keys.0.${field}`);
+  const secret = keyOf("secretbox", "secret") || keyOf("aescbc", "secret");
+  const isAescbc = keyOf("secretbox", "name") === "key1" || keyOf("aescbc", "secret") !== "";
+  const [aescbc, secretbox] = isAescbc ? [secret, ""] : ["", secret];
   const pair = (ca: ConfigCa | undefined) => ({ crt: ca?.crt ?? "", key: ca?.key ?? "" });
   const unchecked = bundleToYaml({
     cluster: { id: facts.clusterId ?? "", secret: facts.clusterSecret ?? "" },

@@ -17,11 +17,14 @@ function withoutEquivalent(kind: string): string {
 const ADVICE: Readonly<Record<string, string>> = {
   "cluster.apiServer.authorizationConfig":
     "write one KubeAuthorizerConfig document for each authorizer instead",
-  "cluster.apiServer.extraVolumes": withoutEquivalent("KubeAPIServerConfig"),
+  "cluster.apiServer.extraVolumes": withoutEquivalent("KubeAPIServerConfig") +
+    "; from Talos 1.15 on, KubeAuthorizerConfig and KubeAuthenticationWebhookConfig take a " +
+    "webhook's kubeconfig without a volume",
   "cluster.controllerManager.extraVolumes": withoutEquivalent("KubeControllerManagerConfig"),
   "cluster.scheduler.extraVolumes": withoutEquivalent("KubeSchedulerConfig"),
   "cluster.proxy.extraArgs": "kube-proxy ignores most flags from Talos 1.14 on; " +
     'write the settings under "config" in a KubeProxyConfig document instead',
+  "cluster.etcd.subnet": "write advertisedSubnets instead",
   "cluster.network.cni": 'use the name "flannel" or "none", or "custom" with "urls"',
   "cluster.discovery.registries.kubernetes": "the Kubernetes registry has no document; " +
     "remove the field, and name a discovery service in a DiscoveryServiceConfig document",

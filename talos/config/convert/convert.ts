@@ -97,7 +97,7 @@ function listForeignKinds(
     parts.map(kindOf).filter((kind) =>
       !present.has(kind) && hasFields(kind) &&
       (sinceOf(kind) > minor || conflicting.includes(kind) ||
-        isOld && sinceOf(kind) >= 14 && EXCLUSIVE_KINDS.has(kind))
+        kind === "EtcdMemberConfig" || isOld && sinceOf(kind) >= 14 && EXCLUSIVE_KINDS.has(kind))
     ),
   );
   for (const kind of listDeletedKinds(parts)) if (!DEFAULT_FEATURES.has(kind)) kinds.delete(kind);

@@ -3,7 +3,7 @@
 import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
 import { loadConfig } from "../config_load.ts";
 import { parseContract } from "../contract.ts";
-import { discoveryEndpointsOf, parseDocuments } from "../documents.ts";
+import { discoveryEndpointsOf, etcdSettingsOf, parseDocuments } from "../documents.ts";
 import { changedSettings } from "../effects/settings.ts";
 import { EMBEDDED_DISCOVERY_URL, embeddedDiscoveryPatch } from "../embedded_discovery.ts";
 import { generateManagedBase } from "../generate/managed.ts";
@@ -349,4 +349,38 @@ Deno.test("cluster.discovery also applies to a cluster that has only the embedde
       deepStrictEqual(discoveryEndpointsOf(parseDocuments(config)), endpoints);
     }
   }
+});
+
+Deno.test("a patch for etcd takes the form that the configuration has", () => {
+  const settings = "extraArgs: {election-timeout: '5000'}, advertisedSubnets: [192.0.2.0/24]";
+  const [field, document] = [`cluster: {etcd: {${settings}}}`, doc("EtcdMemberConfig", settings)];
+  const removals = [
+    `cluster: {etcd: {extraArgs: {election-timeout: ${DELETE}}}}`,
+    doc("EtcdMemberConfig", `extraArgs: {election-timeout: ${DELETE}}`),
+  ];
+  for (
+    const [contract, own] of [["v1.13", field], ["v1.14", field], ["v1.15", document]] as const
+  ) {
+    const base = baseOf("controlplane", contract);
+    for (const patch of [field, document]) {
+      const patched = applyConvertedPatches(base, [patch], { minor: 15 });
+      strictEqual(patched, applyPatches(base, [own]), `${contract} ${patch}`);
+      deepStrictEqual(errorsOf(patched, "v1.15"), []);
+      deepStrictEqual(changedSettings(base, patched).length, 2);
+      for (const removal of removals) {
+        const removed = applyConvertedPatches(base, [patch, removal], { minor: 15 });
+        const { extraArgs, advertisedSubnets } = etcdSettingsOf(parseDocuments(removed));
+        deepStrictEqual([extraArgs, advertisedSubnets], [{}, ["192.0.2.0/24"]]);
+      }
+    }
+  }
+  const worker = baseOf("worker", "v1.15");
+  strictEqual(applyConvertedPatches(worker, [document]), worker);
+});
+
+Deno.test("a setting of Talos 1.15 is not written into a v1alpha1 section that lacks it", () => {
+  const patch = doc("ResolverConfig", "hostDNS: {enabled: true, logLevel: warn}");
+  const patched = applyConvertedPatches(baseOf("worker", "v1.13"), [patch], { minor: 15 });
+  match(patched, /kind: ResolverConfig\n[^]*logLevel: warn/);
+  deepStrictEqual(errorsOf(patched, "v1.15"), []);
 });

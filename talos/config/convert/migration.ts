@@ -4,9 +4,11 @@
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import { listedNames } from "../../../lib/base/words.ts";
+import { talosMinor, versionOfImage } from "../../../lib/lang/version.ts";
+import { installerOf } from "../adoption/findings.ts";
 import { encodeConfig, loadConfig } from "../config_load.ts";
 import { parseContract } from "../contract.ts";
-import { documentType } from "../schema/schema.ts";
+import { documentType, PREVIOUS_SCHEMA_VERSION, SCHEMA_VERSION } from "../schema/schema.ts";
 import { listUnknownFields } from "../schema/unknown_fields.ts";
 import { pickEntries } from "../validate/checks.ts";
 import { CONTROL_PLANE_KINDS } from "../validate/conflicts.ts";
@@ -34,7 +36,6 @@ const BY_HAND: Readonly<Record<string, string>> = {
   "machine.disks": "UserVolumeConfig",
   "machine.systemDiskEncryption": "VolumeConfig",
   "machine.env": "EnvironmentConfig",
-  "machine.files": "EtcFileConfig",
   "machine.udev": "UdevRulesConfig",
   "machine.baseRuntimeSpecOverrides": "CRIBaseRuntimeSpecConfig",
   "machine.install": "UnattendedInstallConfig",
@@ -42,6 +43,10 @@ const BY_HAND: Readonly<Record<string, string>> = {
   "machine.features.imageCache": "ImageCacheConfig",
   "cluster.extraManifests": "KubeExternalManifestConfig",
 };
+
+const FILES_BY_HAND = "files are not converted. A file in /etc that Talos does not manage can " +
+  'become an EtcFileConfig, named without "/etc/", and containerd\'s 20-customization.part a ' +
+  "CRICustomizationConfig; other files, such as those in /var, have no document";
 
 function textOf(draft: Draft): string {
   return encodeConfig([...draft.values()]);
@@ -57,7 +62,7 @@ function dropEmpty(draft: Draft, field: string): void {
 }
 
 /** Returns the new draft, or why the step cannot be made. */
-function attempt(given: Draft, step: MigrationStep, version: string | undefined): Draft | string {
+function attempt(given: Draft, step: MigrationStep, version: string): Draft | string {
   const draft = new Map(given);
   const problem = step.move(draft);
   if (problem) return problem;
@@ -73,20 +78,29 @@ function attempt(given: Draft, step: MigrationStep, version: string | undefined)
   return errors.length > 0 ? `Talos would refuse ${step.kind}: ${listedNames(errors, 1)}` : draft;
 }
 
+/** The older of the two newest minor versions, unless the configuration is for the newer one. */
+function defaultVersionOf(config: string): string {
+  const installer = versionOfImage(installerOf(loadConfig(config))) ?? "";
+  const isNewer = talosMinor(installer) >= talosMinor(SCHEMA_VERSION) ||
+    listConfigErrors(config, PREVIOUS_SCHEMA_VERSION).length > 0;
+  return isNewer ? SCHEMA_VERSION : PREVIOUS_SCHEMA_VERSION;
+}
+
 /**
  * Moves every setting into its document if Talos then does the same, and names the others.
  *
- * @param talosVersion By default the newest that the field tables know.
+ * @param wanted The version of Talos; by default that of {@linkcode defaultVersionOf}.
  * @throws CodedError `invalidArgument` for a patch, or a configuration that this Talos refuses.
  */
-export function migrateConfig(config: string, talosVersion?: string): Migration {
+export function migrateConfig(config: string, wanted?: string): Migration {
   if (config.trim() === "") {
     throw new CodedError(
       "invalidArgument",
       'The file is empty. If "> FILE" named the input, the shell has emptied it: render it again',
     );
   }
-  const minor = talosVersion === undefined ? Infinity : parseContract(talosVersion) % 1000;
+  const talosVersion = wanted ?? defaultVersionOf(config);
+  const minor = parseContract(talosVersion) % 1000;
   const isKnown = (kind: string, since = documentType(kind)?.since ?? 0) => since <= minor;
   let draft = draftOf(loadConfig(config));
   if (!read(draft, "machine.type") || !read(draft, "machine.ca")) {
@@ -114,6 +128,9 @@ export function migrateConfig(config: string, talosVersion?: string): Migration 
   for (const [field, kind] of Object.entries(BY_HAND)) {
     if (!isKnown(kind) || isBlank(read(draft, field))) continue;
     kept.push({ field, reason: `documents such as ${kind} are not converted; write them by hand` });
+  }
+  if (isKnown("EtcFileConfig") && !isBlank(read(draft, "machine.files"))) {
+    kept.push({ field: "machine.files", reason: FILES_BY_HAND });
   }
   return { config: textOf(draft), kept };
 }

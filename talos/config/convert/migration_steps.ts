@@ -148,6 +148,13 @@ function moveIdentity(draft: Draft): void {
   put(draft, "DiscoveryIdentityConfig", "clusterSecret", take(draft, "cluster.secret") ?? "");
 }
 
+/** Without an EtcdMemberConfig, even an empty one, Talos runs no etcd. */
+function moveEtcd(draft: Draft): void {
+  authorityStep("EtcdCAConfig", "cluster.etcd.ca").move(draft);
+  put(draft, "EtcdMemberConfig", "kind", "EtcdMemberConfig");
+  moveTo(draft, "EtcdMemberConfig");
+}
+
 const BOTH_FORMS = "a document has such settings too; merge them by hand";
 
 const ADDITIVE_STEPS = ADDITIVE_MOVES.filter(({ to }) => to === "params").map((
@@ -227,5 +234,6 @@ export const MIGRATION_STEPS: readonly MigrationStep[] = [
   plainStep("KubeProxyConfig", "cluster.proxy"),
   plainStep("KubeCoreDNSConfig", "cluster.coreDNS"),
   plainStep("KubeTalosAPIAccessConfig", "machine.features.kubernetesTalosAPIAccess"),
+  { kind: "EtcdCAConfig", fields: ["cluster.etcd"], move: moveEtcd },
   ...LIST_STEPS,
 ];

@@ -107,3 +107,35 @@ Deno.test("a conversion does not ask to rewrite an empty setting", () => {
 Deno.test("an empty file is named as such, because a redirection onto the input leaves one", () => {
   throws(() => migrateConfig(""), /The file is empty/);
 });
+
+Deno.test("a conversion writes PTP devices into their own section, and keeps a mixed list", () => {
+  deepStrictEqual(convert("machine: {time: {servers: [/dev/ptp0]}}").valuesOf("TimeSyncConfig"), [
+    { ptp: { devices: ["/dev/ptp0"] } },
+  ]);
+  for (const version of ["1.12.6", "1.15.0"]) {
+    const mixed = convert("machine: {time: {servers: [/dev/ptp0, a.example.org]}}", version);
+    deepStrictEqual(mixed.valuesOf("TimeSyncConfig"), []);
+    match(mixed.kept, /^machine.time: /);
+  }
+});
+
+Deno.test("a conversion writes etcd's documents only for Talos 1.15", () => {
+  const patch = "cluster: {etcd: {extraArgs: {election-timeout: '5000'}}}";
+  deepStrictEqual(convert(patch).valuesOf("EtcdCAConfig"), []);
+  const { config, valuesOf } = convert(patch, "1.15.0");
+  const { crt: cert, key } = bundle.certs.etcd;
+  deepStrictEqual(valuesOf("EtcdCAConfig"), [{ issuingCA: { cert, key } }]);
+  deepStrictEqual(valuesOf("EtcdMemberConfig"), [{ extraArgs: { "election-timeout": "5000" } }]);
+  strictEqual(migrateConfig(config).config, config);
+  const installed = convert("machine: {install: {image: 'example.org/installer:v1.15.0'}}");
+  deepStrictEqual(installed.valuesOf("EtcdMemberConfig"), [{}]);
+  match(
+    convert("cluster: {etcd: {subnet: 192.0.2.0/24}}", "1.15.0").kept,
+    /^cluster.etcd: .*subnet/,
+  );
+});
+
+Deno.test("a conversion says which files can become an EtcFileConfig, and by what name", () => {
+  const { kept } = convert("machine: {files: [{path: /var/a, op: create}]}");
+  match(kept, /machine.files: .*named without "\/etc\/".*in \/var, have no document/);
+});

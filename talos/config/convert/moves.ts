@@ -6,10 +6,11 @@
  * @module
  */
 
-import { pickEntries, pickText } from "../validate/checks.ts";
+import { pick, pickEntries, pickText } from "../validate/checks.ts";
 
 /** Converts a value whose form differs. */
 interface Codec {
+  /** Returns `undefined` if no part of the value belongs into this field of the document. */
   toDocument(value: unknown): unknown;
   /** Returns `undefined` for a value that the v1alpha1 form cannot express. */
   toField(value: unknown): unknown;
@@ -40,6 +41,22 @@ const NAME_SERVERS: Codec = {
     return isPlain ? servers.map((server) => pickText(server, "address")) : undefined;
   },
 };
+
+/** One list of the v1alpha1 form has both NTP servers and PTP devices. */
+function timeSources(areDevices: boolean): Codec {
+  return {
+    toDocument(value) {
+      const own = [value].flat().filter((each) => String(each).startsWith("/dev/") === areDevices);
+      return own.length === 0 ? undefined : own;
+    },
+    toField: (value) => value,
+  };
+}
+
+/** A section whose v1alpha1 form lacks one field. */
+function sectionWithout(field: string): Codec {
+  return { ...SAME, toField: (value) => pick(value, field) === undefined ? value : undefined };
+}
 
 /** Fields as `name`, or as `name:newName`. */
 function moves(section: string, kind: string, fields: string, codec = SAME): Move[] {
@@ -86,7 +103,7 @@ export const MOVES: readonly Move[] = [
     "nameservers",
     NAME_SERVERS,
   ),
-  ...moves("machine.features", "ResolverConfig", "hostDNS"),
+  ...moves("machine.features", "ResolverConfig", "hostDNS", sectionWithout("logLevel")),
   ...moves("machine.features.kubePrism", "KubePrismConfig", "port"),
   ...moves("cluster.apiServer", "KubeAPIServerConfig", `${POD} certSANs:certExtraSANs`),
   ...moves("cluster.controlPlane", "KubeAPIServerConfig", "localAPIServerPort:apiPort"),
@@ -130,9 +147,18 @@ export const MOVES: readonly Move[] = [
   ...moves(
     "machine.network.kubespan",
     "KubeSpanConfig",
-    "enabled advertiseKubernetesNetworks allowDownPeerBypass harvestExtraEndpoints mtu filters",
+    "enabled advertiseKubernetesNetworks allowDownPeerBypass harvestExtraEndpoints mtu",
   ),
-  ...moves("machine.time", "TimeSyncConfig", "servers:ntp.servers bootTimeout"),
+  ...moves(
+    "machine.network.kubespan",
+    "KubeSpanConfig",
+    "filters",
+    sectionWithout("peerEndpoints"),
+  ),
+  ...moves("cluster.etcd", "EtcdMemberConfig", "image extraArgs advertisedSubnets listenSubnets"),
+  ...moves("machine.time", "TimeSyncConfig", "servers:ntp.servers", timeSources(false)),
+  ...moves("machine.time", "TimeSyncConfig", "servers:ptp.devices", timeSources(true)),
+  ...moves("machine.time", "TimeSyncConfig", "bootTimeout"),
   ...moves("machine.time", "TimeSyncConfig", "disabled:enabled", NOT),
 ];
 
@@ -160,4 +186,5 @@ export const LISTS: Readonly<Record<string, readonly [string, Readonly<Record<st
     [ADMISSION_KIND]: [ADMISSION, { name: "name", configuration: "configuration" }],
     KernelModuleConfig: ["machine.kernel.modules", { name: "name", parameters: "parameters" }],
     KubeInlineManifestConfig: ["cluster.inlineManifests", { name: "name", manifest: "contents" }],
+    SeccompProfileConfig: ["machine.seccompProfiles", { name: "name", profile: "value" }],
   };

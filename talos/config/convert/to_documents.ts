@@ -61,12 +61,16 @@ function takeScheduling(draft: Draft): unknown {
 
 /** Moves the fields that are converted one to one. */
 export function moveFields(draft: Draft, targets: Targets): void {
+  // A field can have two moves.
+  const before = new Map(draft);
   for (const { from, kind, to, codec } of MOVES) {
-    const value = targets.has(kind) ? take(draft, from) : undefined;
-    if (value === undefined || value === "") continue;
+    if (!targets.has(kind)) continue;
+    const field = take(draft, from) ?? read(before, from) ?? "";
+    const value = field === "" ? undefined : codec.toDocument(field);
+    if (value === undefined) continue;
     // The older form appends search domains, and the document replaces them.
     const earlier = to === "searchDomains.domains" ? read(draft, to, kind) : undefined;
-    put(draft, kind, to, earlier === undefined ? codec.toDocument(value) : [earlier, value].flat());
+    put(draft, kind, to, earlier === undefined ? value : [earlier, value].flat());
     if (kind === "HostnameConfig") put(draft, kind, "auto", "off");
   }
   if (!targets.has(ADMISSION_KIND)) return;

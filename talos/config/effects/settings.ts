@@ -113,8 +113,9 @@ function settingsOfDocuments(documents: readonly NormalDocument[]): Map<string, 
       const setting = { key: keyOf(id), effect, value, documentName };
       settings.set(origin && !settings.has(origin) ? origin : id, setting);
     };
-    // A document without fields can still turn a feature on.
-    if (kind !== MAIN_KIND && isEmpty(fields)) add(kind, unknownEffect(`${kind}.`), "{}");
+    // A document without fields can still turn a feature on. That of etcd is generated empty.
+    const isSwitch = kind !== MAIN_KIND && kind !== "EtcdMemberConfig";
+    if (isSwitch && isEmpty(fields)) add(kind, unknownEffect(`${kind}.`), "{}");
     else visit(fields, kind === MAIN_KIND ? "" : `${kind}.`, prefix, add);
   }
   return settings;

@@ -303,8 +303,6 @@ VirtualMachineConfig: name profile powerState cpu memory firmware disks console 
 VirtualMachineConfig: video
 VirtualMachineProfileConfig: name machine cpu timers
 WorkloadResourceConfig: reserved kubepods taloscontainers virtualMachines
-EtcdCAConfig: issuingCA acceptedCAs
-EtcdMemberConfig: image extraArgs advertisedSubnets listenSubnets
 ExtensionServiceConfig: name configFiles environment
 KubeAPIServerConfig: ${CONTROL_PLANE_POD} apiPort certExtraSANs startupProbes
 KubeAdmissionControlConfig: name configuration
@@ -346,10 +344,17 @@ KubeletConfig: config extraArgs`,
     { timing: "nextBoot", reboot: "always", isOffByDefault: true },
     "SecurityProfileConfig: workloadIsolation selinuxCategories",
   ],
-  [{ timing: "immediately", restartsEtcdSince15: true }, "cluster.etcd: ca"],
+  [
+    { timing: "immediately", restartsEtcdSince15: true },
+    `
+cluster.etcd: ca
+EtcdCAConfig: issuingCA acceptedCAs`,
+  ],
   [
     { timing: "nextBoot", reboot: "always", restartsEtcdSince15: true },
-    "cluster.etcd: image extraArgs subnet advertisedSubnets listenSubnets",
+    `
+cluster.etcd: subnet
+EtcdMemberConfig: image extraArgs advertisedSubnets listenSubnets`,
   ],
   [
     { timing: "nextBoot", isTried: true, canaryReboot: "always" },

@@ -36,6 +36,7 @@ export function generateDocuments(input: GenerateInput): GeneratedDocument[] {
       ? [document("KubeSpanConfig", { enabled: input.options.kubeSpanEnabled })]
       : []),
     ...(isNew ? kubernetesDocuments(input) : []),
+    ...(since(input.contract, 15) ? etcdDocuments(input) : []),
   ];
 }
 
@@ -43,7 +44,9 @@ function document(kind: string, fields: GeneratedDocument): GeneratedDocument {
   return { apiVersion: "v1alpha1", kind, ...fields };
 }
 
-function machineDocuments({ bundle, options = {} }: GenerateInput): GeneratedDocument[] {
+function machineDocuments(input: GenerateInput): GeneratedDocument[] {
+  const { bundle, contract, options = {} } = input;
+  const memory = input.machineType === "controlplane" ? "512Mi" : "384Mi";
   const isInstalling = (options.installDisk ?? "") !== "" &&
     options.skipUnattendedInstallConfig !== true;
   const sysctls = Object.entries(options.sysctls ?? {});
@@ -75,7 +78,18 @@ function machineDocuments({ bundle, options = {} }: GenerateInput): GeneratedDoc
     ...(sysctls.length === 0 ? [] : [document("SysctlConfig", { params: sortedMap(sysctls) })]),
     document("VolumeConfig", { name: "EPHEMERAL", mount: { secure: true } }),
     document("FilesystemTrimConfig", { interval: "168h0m0s" }),
+    ...(since(contract, 15) ? [document("DiskSMARTConfig", { interval: "30m0s" })] : []),
     document("SecurityProfileConfig", { workloadIsolation: true }),
+    ...(since(contract, 15) ? [document("WorkloadResourceConfig", { reserved: { memory } })] : []),
+  ];
+}
+
+function etcdDocuments({ bundle, machineType }: GenerateInput): GeneratedDocument[] {
+  if (machineType !== "controlplane") return [];
+  const { crt, key } = bundle.certs.etcd;
+  return [
+    document("EtcdCAConfig", { issuingCA: { cert: crt, key } }),
+    document("EtcdMemberConfig", {}),
   ];
 }
 
@@ -106,6 +120,7 @@ function kubernetesDocuments(input: GenerateInput): GeneratedDocument[] {
   const { bundle, options = {} } = input;
   const isControlPlane = input.machineType === "controlplane";
   const port = options.kubePrismPort ?? KUBE_PRISM_PORT;
+  const readinessCheck = since(input.contract, 15) ? true : undefined;
   const { crt, key } = bundle.certs.k8s;
   const acceptedCAs = bundle.accepted?.k8s === undefined ? undefined : [bundle.accepted.k8s];
   return [
@@ -126,7 +141,7 @@ function kubernetesDocuments(input: GenerateInput): GeneratedDocument[] {
         ? { issuingCA: { cert: crt, key }, acceptedCAs }
         : { acceptedCAs: [crt, ...acceptedCAs ?? []] },
     ),
-    ...(port > 0 ? [document("KubePrismConfig", { port })] : []),
+    ...(port > 0 ? [document("KubePrismConfig", { port, readinessCheck })] : []),
     ...(isControlPlane ? controlPlaneDocuments(input) : []),
   ];
 }
@@ -184,13 +199,12 @@ function networkDocuments(cniUrl: string): GeneratedDocument[] {
     : [dns, document("KubeExternalManifestConfig", { name: "custom-cni", url: cniUrl })];
 }
 
-/**
- * The etcd encryption config. Talos also writes an AES-CBC key as secretbox, under another name.
- */
+/** etcd stores the provider and the name of the key with each Secret, so neither may change. */
 function encryption({ bundle }: GenerateInput): YamlValue {
-  const { secretboxEncryptionSecret, aescbcEncryptionSecret } = bundle.secrets;
-  const key = secretboxEncryptionSecret === undefined
-    ? { name: "key1", secret: aescbcEncryptionSecret ?? "" }
-    : { name: "key2", secret: secretboxEncryptionSecret };
-  return { resources: [{ providers: [{ secretbox: { keys: [key] } }], resources: ["secrets"] }] };
+  const { secretboxEncryptionSecret: secretbox, aescbcEncryptionSecret: aescbc } = bundle.secrets;
+  const providers = [
+    ...secretbox ? [{ secretbox: { keys: [{ name: "key2", secret: secretbox }] } }] : [],
+    ...aescbc ? [{ aescbc: { keys: [{ name: "key1", secret: aescbc }] } }] : [],
+  ];
+  return { resources: [{ providers, resources: ["secrets"] }] };
 }

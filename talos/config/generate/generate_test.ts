@@ -7,7 +7,8 @@ import { parseContract } from "../contract.ts";
 import { generateConfig } from "./generate.ts";
 import { goldenTest, readGolden } from "../testing.ts";
 
-for (let minor = 3; minor <= 15; minor++) {
+// The recordings predate contract 1.15; `tests/configuration/machinery_test.ts` compares it.
+for (let minor = 3; minor <= 14; minor++) {
   for (const machineType of ["controlplane", "worker"] as const) {
     goldenTest(`generateConfig() gives the golden ${machineType} of contract 1.${minor}`, () => {
       const config = generateConfig({

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Where a configuration has the cluster's identity and secrets. Talos 1.14 has a document for each,
- * and still accepts the v1alpha1 fields, so a running cluster can have any mixture. No patch may
- * move them.
+ * Where a configuration has the cluster's identity and secrets. Talos has a document for each, and
+ * still accepts the v1alpha1 fields, so a running cluster can have any mixture. No patch may move
+ * them.
  *
  * @module
  */
 
 import { type ConfigModel, encodeConfig, loadConfig } from "../config_load.ts";
-import { type Contract, contractOf, since } from "../contract.ts";
-import { draftOf, put, read, take } from "../convert/draft.ts";
-import { MAIN_KIND } from "../schema/schema.ts";
+import { type Contract, contractOf } from "../contract.ts";
+import { type Draft, draftOf, put, read, take } from "../convert/draft.ts";
+import { documentType, MAIN_KIND } from "../schema/schema.ts";
 import { pick, pickList } from "../validate/checks.ts";
 
 /** The kinds that a configuration has as documents, in place of v1alpha1 fields. */
@@ -19,8 +19,17 @@ export type Layout = readonly string[];
 
 const ENCRYPTION = "KubeEtcdEncryptionConfig";
 
-/** The document also has the provider `identity`, which the v1alpha1 form implies. */
-const WITH_IDENTITY = `${ENCRYPTION}+identity`;
+/** Talos refuses any `cluster.etcd` beside this document, so EtcdMemberConfig moves with it. */
+const ETCD_CA = "EtcdCAConfig";
+
+/** After {@linkcode ENCRYPTION}: it has the provider `identity`, which the v1alpha1 form implies. */
+const WITH_IDENTITY = "+identity";
+
+/**
+ * After {@linkcode ENCRYPTION}: its AES-CBC key has the provider `aescbc`. Talos 1.14.0 to 1.14.5
+ * generated `secretbox` for that key, and a cluster that began so can read its Secrets only that way.
+ */
+const WITH_AESCBC = "+aescbc";
 
 /** The v1alpha1 fields that each kind replaces. */
 const FIELDS: Readonly<Record<string, readonly string[]>> = {
@@ -30,11 +39,17 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
   KubeAggregatorCAConfig: ["cluster.aggregatorCA"],
   KubeServiceAccountConfig: ["cluster.serviceAccount"],
   [ENCRYPTION]: ["cluster.aescbcEncryptionSecret", "cluster.secretboxEncryptionSecret"],
+  [ETCD_CA]: ["cluster.etcd"],
 };
+
+/** The first contract that generates a kind. */
+function contractOfKind(kind: string): Contract {
+  return contractOf(1, documentType(kind)?.since ?? 0);
+}
 
 /** The layout that Talos generates. */
 export function defaultLayout(contract: Contract): Layout {
-  return since(contract, 14) ? Object.keys(FIELDS) : [];
+  return Object.keys(FIELDS).filter((kind) => contract >= contractOfKind(kind));
 }
 
 /** The layout of a configuration. For what it has in neither form, as a worker, `others` decides. */
@@ -46,8 +61,9 @@ export function layoutOf(model: ConfigModel, others: Layout = []): Layout {
       return hasField ? [] : others.filter((item) => item.startsWith(kind));
     }
     const [resource] = pickList(draft.get(kind)?.value, "config.resources");
-    const last = pickList(resource, "providers").at(-1);
-    return pick(last, "identity") === undefined ? kind : WITH_IDENTITY;
+    const providers = pickList(resource, "providers");
+    return kind + (pick(providers.at(0), "aescbc") === undefined ? "" : WITH_AESCBC) +
+      (pick(providers.at(-1), "identity") === undefined ? "" : WITH_IDENTITY);
   });
 }
 
@@ -57,27 +73,44 @@ export function generateWithLayout(
   contract: Contract,
   layout: Layout,
 ): string {
-  const isNew = since(contract, 14);
+  const generated = defaultLayout(contract);
   const moved = Object.entries(FIELDS).filter(([kind]) =>
-    layout.some((item) => item.startsWith(kind)) !== isNew
+    layout.some((item) => item.startsWith(kind)) !== generated.includes(kind)
   );
-  if (moved.length === 0 && !layout.includes(WITH_IDENTITY)) return generate(contract);
-  const draft = draftOf(loadConfig(generate(contract)));
-  const other = draftOf(loadConfig(generate(contractOf(1, isNew ? 13 : 14))));
+  const encryption = layout.find((item) => item.startsWith(ENCRYPTION)) ?? "";
+  const text = generate(contract);
+  if (moved.length === 0 && !encryption.includes(WITH_IDENTITY) && !text.includes("aescbc:")) {
+    return text;
+  }
+  const draft = draftOf(loadConfig(text));
+  const drafts = new Map<Contract, Draft>();
   for (const [kind, fields] of moved) {
-    const document = other.get(kind);
-    if (document === undefined) draft.delete(kind);
-    else draft.set(kind, document);
+    const source = contractOfKind(kind) - (generated.includes(kind) ? 1 : 0) as Contract;
+    const other = drafts.get(source) ?? draftOf(loadConfig(generate(source)));
+    drafts.set(source, other);
+    for (const id of kind === ETCD_CA ? [kind, "EtcdMemberConfig"] : [kind]) {
+      const document = other.get(id);
+      if (document === undefined) draft.delete(id);
+      else draft.set(id, document);
+    }
     for (const field of fields) {
       const value = read(other, field);
       if (value === undefined) take(draft, field);
       else put(draft, MAIN_KIND, field, value);
     }
   }
-  const [resource] = pickList(draft.get(ENCRYPTION)?.value, "config.resources");
-  if (layout.includes(WITH_IDENTITY) && resource instanceof Map) {
-    const identity = new Map([["identity", new Map()]]);
-    resource.set("providers", [...pickList(resource, "providers"), identity]);
-  }
+  setProviders(draft, encryption);
   return encodeConfig([...draft.values()]);
+}
+
+function setProviders(draft: Draft, encryption: string): void {
+  const [resource] = pickList(draft.get(ENCRYPTION)?.value, "config.resources");
+  if (!(resource instanceof Map)) return;
+  const providers = pickList(resource, "providers").map((provider) => {
+    const aescbc = pick(provider, "aescbc");
+    const isKept = aescbc === undefined || encryption.includes(WITH_AESCBC);
+    return isKept ? provider : new Map([["secretbox", aescbc]]);
+  });
+  const identity = encryption.includes(WITH_IDENTITY) ? [new Map([["identity", new Map()]])] : [];
+  resource.set("providers", [...providers, ...identity]);
 }

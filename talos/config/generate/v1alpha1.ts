@@ -38,13 +38,17 @@ export function generateV1alpha1(input: GenerateInput): YamlValue {
 }
 
 function remainingMachine(input: GenerateInput, certs: StoredCerts): YamlValue {
-  return { ...identity(input, certs), features: { diskQuotaSupport: true } };
+  const checksTrustd = since(input.contract, 15) && !isControlPlane(input);
+  return {
+    ...identity(input, certs),
+    features: { trustdCheckExtKeyUsage: checksTrustd ? true : undefined, diskQuotaSupport: true },
+  };
 }
 
 function remainingCluster(input: GenerateInput, { etcd }: StoredCerts): YamlValue {
   return {
     token: input.bundle.secrets.bootstrapToken,
-    etcd: isControlPlane(input) ? { ca: etcd } : undefined,
+    etcd: isControlPlane(input) && !since(input.contract, 15) ? { ca: etcd } : undefined,
   };
 }
 

@@ -8,6 +8,9 @@
  * localhost, so no certificate has the name. The entries are in `machine.network.extraHostEntries`
  * under every contract, because a StaticHostConfig would merge with a user's for the same address.
  *
+ * StaticEndpointsConfig of Talos 1.15 cannot replace them: KubePrism does not read it, so the
+ * kubelet of a worker would find no API server.
+ *
  * @module
  */
 

@@ -53,6 +53,7 @@ const FORBIDDEN_DOCUMENTS: ReadonlySet<string> = new Set([
   "KubeEtcdEncryptionConfig",
   "KubeAPIServerCAConfig",
   "KubeAggregatorCAConfig",
+  "EtcdCAConfig",
 ]);
 
 /** Fields of other documents, by kind. */

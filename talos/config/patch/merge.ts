@@ -6,8 +6,8 @@
  * - scalars replace; the zero value does so only where absence differs from it;
  * - types with fields and mappings merge, lists are appended, unless the field table says that a
  *   value is replaced or that items with an equal key are merged;
- * - sizes, expressions and booleans that are not pointers follow the patch even when it leaves them
- *   out, as soon as it mentions their parent (a quirk of Talos that results depend on).
+ * - booleans that are not pointers follow the patch even when it leaves them out, as soon as it
+ *   mentions their parent (a quirk of Talos that results depend on).
  *
  * @module
  */
@@ -40,7 +40,10 @@ export function mergeStruct(type: StructType, left: Fields, right: Fields): Fiel
 function mergeField(field: StructField, left: unknown, right: unknown): unknown {
   const { type } = field;
   if (right === undefined) return followsAbsence(type) ? mergeAbsent(type, left) : left;
-  if (field.isReplaced) return right;
+  if (field.isReplaced) {
+    const isZero = type.form === "struct" && Object.keys(right as Fields).length === 0;
+    return isZero ? left ?? right : right;
+  }
   // Patch items with the same key also merge with each other, even if the base has no list.
   const hasKeys = type.form === "list" && type.merge !== undefined;
   return left === undefined && !hasKeys ? right : mergeValue(type, left ?? [], right);
@@ -63,10 +66,7 @@ function mergeValue(type: ConfigType, left: unknown, right: unknown): unknown {
 
 function mergeScalars(scalar: ScalarName, left: unknown, right: unknown): unknown {
   if (scalar === "any") return mergeAny(left, right, "");
-  if (scalar === "url") return mergeUrls(left as string, right as string);
-  // A size in bytes wins over a percentage, regardless of their order.
-  const isKept = scalar === "size" && !String(left).includes("%") && String(right).includes("%");
-  return isKept ? left : right;
+  return scalar === "url" ? mergeUrls(left as string, right as string) : right;
 }
 
 function mergeLists(
@@ -156,17 +156,15 @@ function formOf(value: unknown): string {
   return typeof value === "object" ? "mapping" : typeof value;
 }
 
-/** Whether omitting a field in a patch can change it: true if it has sizes, CEL expressions or plain booleans. */
+/** Whether omitting a field in a patch can change it: true if it has plain booleans. */
 function followsAbsence(type: ConfigType): boolean {
-  if (type.form === "scalar") {
-    return !type.isPointer && ["bool", "byteSize", "cel"].includes(type.scalar);
-  }
+  if (type.form === "scalar") return !type.isPointer && type.scalar === "bool";
   return type.form === "struct" && !type.isPointer && structFollowsAbsence(type.struct);
 }
 
 const following = new WeakMap<StructType, boolean>();
 
-/** Whether a patch that mentions a struct resets the sizes or CEL expressions that it omits. */
+/** Whether a patch that mentions a struct resets the booleans that it omits. */
 export function structFollowsAbsence(type: StructType): boolean {
   let result = following.get(type);
   if (result === undefined) {

@@ -284,3 +284,13 @@ Deno.test("applyPatches() limits the size that the copy operations of a JSON pat
   const patch = JSON.stringify(copies);
   assert.throws(() => applyPatches(`a: {b: ${"x".repeat(1000)}}`, [patch]), /more than 4 MiB/);
 });
+
+Deno.test("applyPatches() keeps the selector and the sizes that a later patch leaves out", () => {
+  const volume = (fields: string): string =>
+    `{apiVersion: v1alpha1, kind: UserVolumeConfig, name: a, provisioning: {${fields}}}`;
+  const first = "diskSelector: {match: disk.transport == 'nvme'}, minSize: 1GiB";
+  assert.equal(
+    applyPatches(BASE, [volume(`${first}, maxSize: 9GiB`), volume("grow: true, maxSize: 50%")]),
+    applyPatches(BASE, [volume(`${first}, grow: true, maxSize: 50%`)]),
+  );
+});

@@ -8,7 +8,7 @@
 
 /** Types and their fields, in the order in which Talos prints them. */
 export const CONTAINER_FIELDS = `
-ContainerConfig@14 apiVersion?:str kind:str name:str image:str entrypoint?:[str] args?:[str]
+ContainerConfig@14 apiVersion?:str kind:str name:str image:str entrypoint?:=[str] args?:=[str]
   workingDir?:str runAs?:*ContainerRunAs environment?:[str] mounts?:[ContainerMount]
   devices?:[ContainerDevice]@15 security?:*ContainerSecurity network?:*ContainerNetwork
   resources?:*ContainerResources dependsOn?:*ContainerDependsOn lifecycle?:*ContainerLifecycle@15

@@ -28,6 +28,8 @@ function isNotEmpty(value: unknown): boolean {
 
 const REMOVE_ADVICE = "Please remove it and use only the new";
 
+const ETCD_IS_SET = "etcd config is already set in v1alpha1 config (.cluster.etcd)";
+
 /** Conflicts by kind; the first that applies is reported. */
 const CONFLICTS: Readonly<Record<string, readonly Conflict[]>> = {
   DiscoveryIdentityConfig: (["cluster.id", "cluster.secret"] as const).map((path) => [
@@ -39,6 +41,8 @@ const CONFLICTS: Readonly<Record<string, readonly Conflict[]>> = {
     "cluster.discovery",
     "discovery service is already configured in .cluster.discovery of the v1alpha1 config",
   ]],
+  EtcdCAConfig: [["cluster.etcd", ETCD_IS_SET]],
+  EtcdMemberConfig: [["cluster.etcd", ETCD_IS_SET]],
   HostnameConfig: [
     ["machine.network.hostname", "static hostname is already set in v1alpha1 config", isNotEmpty],
     [
@@ -251,11 +255,14 @@ function volumeConflicts(name: string): readonly Conflict[] {
 
 /** Kinds that only control planes may have. */
 export const CONTROL_PLANE_KINDS: ReadonlySet<string> = new Set([
+  "EtcdCAConfig",
+  "EtcdMemberConfig",
   "KubeAPIServerConfig",
   "KubeAdmissionControlConfig",
   "KubeAggregatorCAConfig",
   "KubeAuditPolicyConfig",
   "KubeAuthenticationConfig",
+  "KubeAuthenticationWebhookConfig",
   "KubeAuthorizerConfig",
   "KubeControllerManagerConfig",
   "KubeCoreDNSConfig",
