@@ -25,6 +25,7 @@ import { rebootSlots } from "./reboot_slots.ts";
 import { stagedUpgrades } from "./staged_upgrades.ts";
 import { namedRemovals } from "./named_removals.ts";
 import { newDefaults } from "./new_defaults.ts";
+import { outdatedMasks } from "./outdated_masks.ts";
 import { outOfServiceStatuses } from "./out_of_service.ts";
 
 /** The steps, in the order in which they run. */
@@ -35,6 +36,7 @@ const MIGRATIONS: readonly Migration[] = [
   notifications,
   stagedUpgrades,
   configOrigins,
+  outdatedMasks,
   rebootSlots,
   namedRemovals,
   outOfServiceStatuses,

@@ -31,7 +31,8 @@ export function redactUnknownFields(kind: string, document: unknown, key?: strin
   return mapUnknownFields({ kind, value: document }, ({ name, value }) => mask(name, value, key));
 }
 
-function mask(name: string, value: unknown, key: string | undefined): string {
+/** What stands for the value of an unknown field. */
+export function mask(name: string, value: unknown, key: string | undefined): string {
   if (!key || key === REDACTED_VALUE) return REDACTED_VALUE;
   const hash = createHmac("sha256", key).update(`${name} ${writeYaml(orderAny(value))}`);
   return `${REDACTED_VALUE} ${hash.digest("hex").slice(0, 16)}`;
