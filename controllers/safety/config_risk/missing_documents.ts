@@ -87,6 +87,13 @@ function findAccessDocuments(written: Documents): UnusableValue[] {
   ];
 }
 
+/** Only `cluster.etcd` implies a member. */
+function findEtcdMember(written: Documents): UnusableValue[] {
+  return hasKind(written, "EtcdCAConfig") && !hasKind(written, "EtcdMemberConfig")
+    ? [missing("EtcdMemberConfig", "is missing beside EtcdCAConfig", "etcd does not run", true)]
+    : [];
+}
+
 /**
  * Checks a whole configuration that has a Kubernetes document of Talos 1.14.
  *
@@ -105,6 +112,7 @@ export function findMissingDocuments(written: Documents, documents: Documents): 
         ...findRequired(written, OF_CONTROL_PLANES, NO_CONTROL_PLANE),
         ...findUnpinned(documents, CONTROL_PLANE_COMPONENTS),
         ...findAccessDocuments(written),
+        ...findEtcdMember(written),
       ]
       : [],
   ];

@@ -20,6 +20,8 @@ const OPTIONAL: Readonly<Record<string, string>> = {
   UnattendedInstallConfig: "an installed node does not read it",
   "VolumeConfig/EPHEMERAL": "the volume has default mount options",
   FilesystemTrimConfig: "file systems are not trimmed",
+  DiskSMARTConfig: "the health of disks is not read",
+  WorkloadResourceConfig: "Talos reserves the same memory by default",
   SecurityProfileConfig: "workloads run without the isolation, as before 1.14",
   HostnameConfig: "DHCP, the platform or the address names the node",
   KubeNodeConfig: "Talos adds the label and the taint of a control plane by itself",
@@ -56,7 +58,11 @@ function findingsOf(before: string, after: string): string {
 }
 
 Deno.test("deleting a generated document is a finding, unless Talos runs without it", () => {
-  for (const config of [generated("controlplane"), generated("worker")]) {
+  for (
+    const config of ["v1.14", "v1.15"].flatMap((
+      contract,
+    ) => [generated("controlplane", contract), generated("worker", contract)])
+  ) {
     const [, ...documents] = loadConfig(config);
     const ids = documents.map(documentId);
     const silent = ids.filter((id) =>
