@@ -8,7 +8,6 @@
  */
 
 import { type Finding, findingsOf } from "../../soulstack/destiny/finding.ts";
-import type { StoredInput } from "../../soulstack/destiny/input/stored.ts";
 import type { Plan, RunSpec } from "../../soulstack/destiny/plan/plan.ts";
 import { Run, type RunAction, validateRunSpec } from "../../soulstack/destiny/plan/run.ts";
 import { parseTags } from "../../soulstack/destiny/plan/tags.ts";
@@ -26,7 +25,8 @@ import { originOf } from "./journal_origin.ts";
 import { type ApplyOptions, checkLocal, memberOf, readRunSpec } from "./local_order.ts";
 import { Progress } from "./progress.ts";
 import { type Connected, connectHosts } from "./remote_hosts.ts";
-import { inputAfter, lockState, NO_INPUT, writeState } from "./state_file.ts";
+import { saveState } from "./save_state.ts";
+import { lockState, type StoredState } from "./state_file.ts";
 import { listHosts } from "./targets.ts";
 
 /** Advice that applies only to this command, appended to the findings with these codes. */
@@ -65,10 +65,10 @@ export async function apply(
   using _lock = options.state === undefined || isDry ? undefined : lockState(options.state);
   let [run, hosts, signal, journal]: [Run?, Connected?, AbortSignal?, JournalFile?] = [];
   let sources: Files;
-  let storedInput: StoredInput;
+  let storedState: StoredState | undefined;
   try {
-    const { files, stored = NO_INPUT, ...spec } = readRunSpec(path, scenario, options, progress);
-    [sources, storedInput] = [files, stored];
+    const { files, stored, ...spec } = readRunSpec(path, scenario, options, progress);
+    [sources, storedState] = [files, stored];
     const { what } = spec;
     const order = {
       ...spec,
@@ -109,7 +109,11 @@ export async function apply(
     progress,
     drive(run, { reach: hosts.reach, sources }, journal, progress, signal),
   );
-  if (end.kind === "commit") saveState(run.plan, end, storedInput, hosts, options, progress);
+  if (end.kind === "commit") {
+    const isLimited = targets.some(({ settings }) => settings === undefined) ||
+      parseTags(options.tags, options.skipTags) !== undefined;
+    saveState(run.plan, end, { stored: storedState, isLimited, file: options.state }, progress);
+  }
   return conclude(end, options, progress);
 }
 
@@ -183,31 +187,6 @@ function spreadOf(
     // The hosts of a scenario depend on each other, so by default one failure stops them all.
     areHostsApart: !("scenario" in what) || (batches?.maxFailures ?? 0) > 0,
   };
-}
-
-function saveState(
-  { what, isDry, isPartial }: Plan,
-  { state }: RunAction & { kind: "commit" },
-  input: StoredInput,
-  { members, agents }: Connected,
-  options: ApplyOptions,
-  progress: Progress,
-): void {
-  if (!("scenario" in what) || isDry) return;
-  if (options.state === undefined) {
-    if (what.scenario.stateChanges.length === 0) return;
-    progress.note("The state is not saved without --state FILE");
-  } else if (state === undefined || isPartial || agents.size < members.length) {
-    progress.note("The state is not changed, because the run left out tasks or hosts");
-  } else {
-    writeState(
-      options.state,
-      what.service,
-      what.incarnation.name,
-      state,
-      inputAfter(what, input, state),
-    );
-  }
 }
 
 /** Prints the summary, and returns the exit code. */

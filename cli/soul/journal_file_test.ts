@@ -6,7 +6,7 @@ import { orderOf, scenario } from "../../soulstack/destiny/testing.ts";
 import { closeStoredEntries, listStoredEntries } from "./journal_edit.ts";
 import { type JournalOptions, openJournal } from "./journal_file.ts";
 import { originOf } from "./journal_origin.ts";
-import { findState, lockState, writeState } from "./state_file.ts";
+import { findState, lockState, NO_INPUT, writeState } from "./state_file.ts";
 
 const { openFolder } = await import("../../soulstack/soul/testing.ts");
 const { what } = orderOf(scenario([]));
@@ -64,7 +64,11 @@ Deno.test("a journal of many hosts leaves the state as it is, and a damaged one 
   assert.deepEqual((await open(home, { stateFile })).entries, many);
   assert.ok("service" in what);
   assert.deepEqual(findState(stateFile, what.service, false)?.state, { v: 1n });
-  writeState(stateFile, what.service, "one", { v: 2n });
+  writeState(stateFile, what.service, "one", {
+    state: { value: { v: 2n }, references: [] },
+    input: NO_INPUT,
+    skippedHosts: [],
+  });
   assert.deepEqual((await open(home, { stateFile })).entries, many);
   Deno.writeTextFileSync(stateFile, JSON.stringify({ ...stored, journal: [{ name: 1 }] }));
   await assert.rejects(open(home, { stateFile }), /Cannot read the journal in/);

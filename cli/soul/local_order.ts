@@ -11,7 +11,7 @@ import { relative } from "node:path";
 import type { ValueMap } from "../../lib/lang/template/values.ts";
 import { Findings, SourceError, suggest } from "../../soulstack/destiny/finding.ts";
 import { mergeInput } from "../../soulstack/destiny/input/merge.ts";
-import { CONVERGE, currentInput, type StoredInput } from "../../soulstack/destiny/input/stored.ts";
+import { CONVERGE, currentInput } from "../../soulstack/destiny/input/stored.ts";
 import { lint } from "../../soulstack/destiny/lint/lint.ts";
 import type { Member, Operation, Plan, RunSpec } from "../../soulstack/destiny/plan/plan.ts";
 import type { ServiceDefinition } from "../../soulstack/destiny/source/definition.ts";
@@ -24,7 +24,7 @@ import { findEntry, findRoot, readFolders, tidyPath } from "./folders.ts";
 import type { HostOptions } from "./host_options.ts";
 import { checkedValueOf, readInput, readMapFile } from "./input_values.ts";
 import type { Progress } from "./progress.ts";
-import { findState, NO_INPUT } from "./state_file.ts";
+import { findState, NO_INPUT, type StoredState } from "./state_file.ts";
 
 export interface ApplyOptions extends HostOptions {
   readonly tags?: readonly string[];
@@ -58,7 +58,10 @@ export function readRunSpec(
   scenarioName: string | undefined,
   options: ApplyOptions,
   progress: Progress,
-): Pick<RunSpec, "what" | "input"> & { readonly files: Files; readonly stored?: StoredInput } {
+): Pick<RunSpec, "what" | "input"> & {
+  readonly files: Files;
+  readonly stored?: StoredState | undefined;
+} {
   const root = (findEntry(path) && findRoot(tidyPath(path))) ?? refuseFolder(path);
   const [, inPath] = /^(?:|(?:service|destiny)\.yml|scenario\/([^/]+)(?:\/main\.yml)?)$/.exec(
     relative(root, path),
@@ -118,7 +121,7 @@ function operationOf(
   scenario: Scenario,
   given: ValueMap,
   options: ApplyOptions,
-): { what: Operation; input: ValueMap; stored: StoredInput } {
+): { what: Operation; input: ValueMap; stored: StoredState | undefined } {
   const { state: file, upgrade = false } = options;
   const stored = file === undefined ? undefined : findState(file, service, upgrade);
   if (upgrade && file === undefined) throw usageError("--upgrade needs --state");
@@ -135,15 +138,25 @@ function operationOf(
       `"${file}" is the state of "${stored.name}", not of "${name}": --name must match the service instance in the state file`,
     );
   }
-  const [state, storedInput] = [stored?.state ?? {}, stored?.input ?? NO_INPUT];
+  const {
+    state = { value: {}, references: [] },
+    input: storedInput = NO_INPUT,
+    skippedHosts = [],
+  } = stored ?? {};
   const input = scenario.name === CONVERGE && stored?.state !== undefined
     ? mergeInput(scenario, currentInput(scenario.input, storedInput, state), given)
     : given;
   const spec = { input, essence: mapOf(checkedValueOf(readMapFile(options.essence))) };
   return {
     input,
-    stored: storedInput,
-    what: { service, scenario, state, incarnation: { name, ref: "local", spec } },
+    stored: stored?.state && { state, input: storedInput, skippedHosts },
+    what: {
+      service,
+      scenario,
+      state: state.value,
+      references: state.references,
+      incarnation: { name, ref: "local", spec },
+    },
   };
 }
 

@@ -9,7 +9,7 @@
 import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { CodedError, formatError } from "../../lib/base/errors.ts";
-import { isMap, type ValueMap } from "../../lib/lang/template/values.ts";
+import { isList, isMap, type Value } from "../../lib/lang/template/values.ts";
 import {
   changedFields,
   CONVERGE,
@@ -20,11 +20,24 @@ import {
 import type { Operation } from "../../soulstack/destiny/plan/plan.ts";
 import type { ServiceDefinition } from "../../soulstack/destiny/source/definition.ts";
 import { migrateState } from "../../soulstack/destiny/state/migrate.ts";
+import {
+  isReference,
+  type Reference,
+  type Traced,
+} from "../../soulstack/destiny/input/references.ts";
 import { mapOf, textsOf, toJson } from "../../soulstack/destiny/value.ts";
 import { followLinks, replacePrivateFile } from "../replace_file.ts";
 import { usageError } from "../usage.ts";
 import { findEntry } from "./folders.ts";
 import { readMapFile } from "./input_values.ts";
+
+/** What a state file keeps of an incarnation. */
+export interface StoredState {
+  readonly state: Traced;
+  readonly input: StoredInput;
+  /** The hosts that were unreachable when `input` was applied. */
+  readonly skippedHosts: readonly string[];
+}
 
 export const NO_INPUT: StoredInput = { applied: {}, newerState: [] };
 
@@ -54,7 +67,7 @@ export function findState(
   path: string,
   service: ServiceDefinition,
   mayUpgrade: boolean,
-): { name: string; state?: ValueMap; input?: StoredInput } | undefined {
+): { name: string } & Partial<StoredState> | undefined {
   if (findEntry(path) === undefined) return undefined;
   const node = readMapFile(path);
   const [owner, name, version, state = null] = [
@@ -81,14 +94,28 @@ export function findState(
       `"${path}" has state schema version ${version}, but the service uses version ${service.stateVersion}: add --upgrade to migrate it`,
     );
   }
+  const stored = { value: state, references: referencesOf(node?.get("references")?.value ?? []) };
   const current = Number(version) === service.stateVersion
-    ? state
-    : migrateState(service, state, Number(version));
+    ? stored
+    : migrateState(service, stored, Number(version));
   const input = {
     applied: mapOf(node?.get("input")?.value),
     newerState: textsOf(node?.get("newer_state")?.value ?? []),
   };
-  return { name, state: current, input: storedInputAfter(input, changedFields(state, current)) };
+  return {
+    name,
+    state: current,
+    input: storedInputAfter(input, changedFields(stored, current)),
+    skippedHosts: textsOf(node?.get("skipped_hosts")?.value ?? []),
+  };
+}
+
+function referencesOf(list: Value): Reference[] {
+  return (isList(list) ? list : []).map(mapOf).flatMap(({ path = null, reference }) =>
+    isList(path) && isReference(reference)
+      ? [{ path: path.map((key) => typeof key === "string" ? key : Number(key)), reference }]
+      : []
+  );
 }
 
 /**
@@ -99,32 +126,34 @@ export function writeState(
   path: string,
   service: ServiceDefinition,
   incarnation: string,
-  state: ValueMap,
-  { applied, newerState }: StoredInput = NO_INPUT,
+  { state, input: { applied, newerState }, skippedHosts }: StoredState,
 ): void {
   const { journal } = mapOf(findEntry(path) && readMapFile(path)?.value);
   writeDocument(path, {
     service: service.name,
     incarnation,
     state_schema_version: service.stateVersion,
-    state: toJson(state),
+    state: toJson(state.value),
+    ...state.references.length > 0 && { references: state.references },
+    ...skippedHosts.length > 0 && { skipped_hosts: skippedHosts },
     ...Object.keys(applied).length > 0 && { input: toJson(applied), newer_state: newerState },
     ...journal !== undefined && { journal: toJson(journal) },
   });
 }
 
+/** Whether later runs of `converge` start from the input of this scenario. */
+export function keepsInput({ scenario }: Operation): boolean {
+  return scenario.creates || scenario.name === CONVERGE;
+}
+
 /** Returns the input to store after a complete run. The file is not encrypted, so secrets stay out. */
-export function inputAfter(
-  { scenario, state: before, incarnation }: Operation,
-  stored: StoredInput,
-  state: ValueMap,
-): StoredInput {
-  const keepsInput = scenario.creates || scenario.name === CONVERGE;
+export function inputAfter(what: Operation, stored: StoredInput, state: Traced): StoredInput {
+  const { scenario, state: value, references = [], incarnation } = what;
   const input = withoutSecrets(scenario.input, mapOf(incarnation.spec["input"]));
-  const run = keepsInput
+  const run = keepsInput(what)
     ? { scenario: scenario.name, input, fields: [...scenario.input.keys()] }
     : undefined;
-  return storedInputAfter(stored, changedFields(before, state), run);
+  return storedInputAfter(stored, changedFields({ value, references }, state), run);
 }
 
 /**

@@ -21,6 +21,21 @@ export function mask(tree: unknown): unknown {
   });
 }
 
+/** Like `mask`, but keeps each value that is a Vault reference and nothing else. */
+export function maskExceptReferences(tree: unknown): unknown {
+  const restore = (plain: unknown, masked: unknown): unknown => {
+    if (typeof plain === "string") return REFERENCE.test(plain) ? plain : masked;
+    if (typeof masked !== "object" || masked === null) return masked;
+    if (Array.isArray(masked)) return masked.map((item, at) => restore(Object(plain)[at], item));
+    return Object.fromEntries(
+      Object.entries(masked).map(([key, item]) => [key, restore(Object(plain)[key], item)]),
+    );
+  };
+  return restore(tree, mask(tree));
+}
+
+const REFERENCE = /^vault:[\w.@-]+(?:\/[\w.@-]+)+(?:#[\w.@-]+)?$/;
+
 /** The body of a PEM private key, also if the output is cut before its end or after its start. */
 const KEY_START = /(-----BEGIN [A-Z ]{0,30}PRIVATE KEY-----)[^]*?(?=-----END |$)/g;
 const KEY_END = /^[\w+/=\r\n]+(?=-----END [A-Z ]{0,30}PRIVATE KEY-----)/;

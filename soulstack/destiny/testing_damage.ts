@@ -100,7 +100,7 @@ export function lintAndRun(files: Texts): "linted" | "refused" | "ran" {
       what: {
         service,
         scenario,
-        state: migrateState(service, {}, 1),
+        state: migrateState(service, { value: {}, references: [] }, 1).value,
         incarnation: { name: "one", ref: "v1", spec: {} },
       },
       input: {},

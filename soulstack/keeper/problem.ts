@@ -16,6 +16,7 @@ export const PROBLEMS = {
   "not-found": 404,
   "method-not-allowed": 405,
   "conflict": 409,
+  "edit-conflict": 409,
   "incarnation-locked": 409,
   "migration-failed": 409,
   "check-outdated": 409,

@@ -45,6 +45,8 @@ interface ValidationContext {
   /** Absent in the linter, which reads no secrets. */
   readonly secrets?: Secrets;
   readonly onReference?: OnReference | undefined;
+  /** Whether the state has this reference in this field, so that it needs no `vault_scope`. */
+  readonly isStored?: ((path: string, reference: string) => boolean) | undefined;
   readonly tolerate?: Scope["tolerate"];
   readonly isSecret?: boolean;
   /** Fields without a value. Their `required_when` is checked once the whole input is known. */
@@ -73,6 +75,7 @@ export function checkInput(
     place: SourcePosition;
     origin: Origin;
     onReference?: OnReference | undefined;
+    isStored?: ValidationContext["isStored"];
   },
 ): ValueMap {
   const findings = new Findings();
@@ -202,7 +205,8 @@ function resolve(
         `${at}: ${REFERENCE_FORM}`,
       );
     }
-    const fault = findScopeFault(path, vaultScope === undefined ? [] : [vaultScope]);
+    const scope = judging.isStored?.(at, VAULT_PREFIX + text) ? path : vaultScope;
+    const fault = findScopeFault(path, scope === undefined ? [] : [scope]);
     const isAllowed = fault === undefined;
     judging.onReference?.(path, isAllowed);
     const reason = fault === "reserved"

@@ -125,7 +125,8 @@ function matchItems(earlier: readonly Value[], items: readonly Value[]): (Value 
   return origins.map((at) => at === undefined ? undefined : earlier[at]);
 }
 
-function keyOf(item: Value | undefined): string | undefined {
+/** Returns what identifies an item of a list, if anything does. */
+export function keyOf(item: Value | undefined): string | undefined {
   const [value = REDACTED] = ITEM_KEYS.flatMap((key) => fieldOf(item, key) ?? []);
   return value === REDACTED ? undefined : showValue(value);
 }

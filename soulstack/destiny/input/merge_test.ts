@@ -112,7 +112,11 @@ Deno.test("currentInput() takes the newer of the applied input and the state", (
     ]
   ) {
     const stored = { applied: values(applied), newerState: [newer] };
-    deepStrictEqual(currentInput(CONTRACT, stored, values(state)), values(expected), state);
+    deepStrictEqual(
+      currentInput(CONTRACT, stored, { value: values(state), references: [] }),
+      values(expected),
+      state,
+    );
   }
 });
 

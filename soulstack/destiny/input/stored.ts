@@ -9,7 +9,7 @@
 
 import { REDACTED } from "../../../lib/base/redact.ts";
 import { isList, isMap, type Value, type ValueMap } from "../../../lib/lang/template/values.ts";
-import { VAULT_PREFIX } from "../secrets.ts";
+import { asInput, isReference, type Traced, withReferences } from "./references.ts";
 import { fieldOf, showValue } from "../value.ts";
 import { violationsOf } from "./check.ts";
 import type { Contract, Field } from "./field.ts";
@@ -35,8 +35,9 @@ export interface StoredInput {
 export function currentInput(
   contract: Contract,
   { applied, newerState }: StoredInput,
-  state: ValueMap,
+  traced: Traced,
 ): ValueMap {
+  const state = asInput(contract, traced);
   const entries = [...contract].flatMap(([name, field]) => {
     const [given, reached] = [fieldOf(applied, name), fieldOf(state, name)];
     if (reached !== undefined && (given === undefined || newerState.includes(name))) {
@@ -53,7 +54,8 @@ export function currentInput(
 }
 
 /** Lists the fields of the state that a run has changed. */
-export function changedFields(before: ValueMap, after: ValueMap): string[] {
+export function changedFields(earlier: Traced, later: Traced): string[] {
+  const [before, after] = [withReferences(earlier), withReferences(later)];
   const show = (state: ValueMap, name: string) => showValue(fieldOf(state, name) ?? null);
   return Object.keys({ ...before, ...after }).filter((name) =>
     show(before, name) !== show(after, name)
@@ -85,8 +87,7 @@ export function storedInputAfter(
 /** Replaces the values of secret fields, for a place that is not encrypted. References stay. */
 export function withoutSecrets(contract: Contract, input: ValueMap): ValueMap {
   const redact = (field: Field | undefined, value: Value): Value => {
-    const isReference = typeof value === "string" && value.startsWith(VAULT_PREFIX);
-    if (field === undefined || value === null || value === "" || isReference) return value;
+    if (field === undefined || value === null || value === "" || isReference(value)) return value;
     if (field.isSecret) return REDACTED;
     if (isList(value)) return value.map((item) => redact(field.items, item));
     if (!isMap(value)) return value;

@@ -14,12 +14,14 @@ import { evaluateCondition, placeOf } from "../expression/expression.ts";
 import { extend, lazyMap, type Scope } from "../expression/scope.ts";
 import { Findings, sourceError, type SourcePosition } from "../finding.ts";
 import { checkInput, type OnReference } from "../input/check.ts";
+import { CONVERGE } from "../input/stored.ts";
 import type { Circumstances } from "../modules/ansible_differences.ts";
 import type { Decrypt, RoleInventory } from "../modules/ansible_inventory.ts";
-import type { Secrets } from "../secrets.ts";
+import { type Secrets, VAULT_PREFIX } from "../secrets.ts";
 import type { ServiceDefinition } from "../source/definition.ts";
 import type { Scenario } from "../source/scenario.ts";
 import type { Destiny, Unit } from "../source/task.ts";
+import { hasReference, type Reference, replaceReferenced } from "../input/references.ts";
 import { fieldOf, mapOf, mergeDeeply, textsOf } from "../value.ts";
 import { withEarlierRules } from "./earlier_rules.ts";
 import { mergeEssence } from "./essence.ts";
@@ -70,6 +72,8 @@ export interface Operation {
   readonly scenario: Scenario;
   readonly incarnation: { readonly name: string; readonly ref: string; readonly spec: ValueMap };
   readonly state: ValueMap;
+  /** The values of the state that came from a `vault:` reference. */
+  readonly references?: readonly Reference[] | undefined;
 }
 
 /** The specification of a run: all of its inputs except the hosts' replies. */
@@ -140,6 +144,7 @@ export function acceptInput(order: RunSpec): ValueMap {
     place: unit.place,
     origin: "operator",
     onReference,
+    isStored: (path, text) => "scenario" in what && hasReference(what.references ?? [], path, text),
   });
   const findings = new Findings();
   for (const { that, message } of "scenario" in what ? what.scenario.validate : []) {
@@ -151,9 +156,19 @@ export function acceptInput(order: RunSpec): ValueMap {
   return input;
 }
 
+/** `converge` reads the references of the state again. Those in its own fields come as input. */
+function withCurrentSecrets(what: Operation, secrets: Secrets): Operation {
+  const { scenario, state: value, references: all = [] } = what;
+  if (scenario.name !== CONVERGE || all.length === 0) return what;
+  const references = all.filter(({ path }) => !scenario.input.has(String(path[0])));
+  const read = (text: string) => secrets.resolve(text.slice(VAULT_PREFIX.length), scenario.place);
+  return { ...what, state: replaceReferenced({ value, references }, read) };
+}
+
 /** Validates the input and builds the plan. @throws SourceError */
 export function makePlan(order: RunSpec): Plan {
-  const { what, secrets, nowMs, isDry, isUnordered = false } = order;
+  const { secrets, nowMs, isDry, isUnordered = false } = order;
+  const what = "scenario" in order.what ? withCurrentSecrets(order.what, secrets) : order.what;
   const unit = "scenario" in what ? what.scenario : what;
   const [bare, input] = [
     {

@@ -9,16 +9,20 @@
 
 import type { ValueMap } from "../../../lib/lang/template/values.ts";
 import type { Node } from "../document/node.ts";
-import { extend, type Scope } from "../expression/scope.ts";
-import { Findings, findingsOf, SourceError, sourceError } from "../finding.ts";
+import { extend, type Scope, valueIn } from "../expression/scope.ts";
+import { Findings, findingsOf, SourceError, sourceError, type SourcePosition } from "../finding.ts";
+import { CONVERGE } from "../input/stored.ts";
 import { findModuleRefusal } from "../modules/ansible_actions.ts";
 import { ANSIBLE } from "../modules/ansible_states.ts";
 import { claimsOf } from "../modules/claims.ts";
+import { Secrets } from "../secrets.ts";
 import { NEEDS_ACTION } from "../source/ansible_calls.ts";
 import { SENT_AS } from "../source/module_task.ts";
 import { fieldsOf } from "../source/state_changes.ts";
 import { changeState } from "../state/change.ts";
-import { textsOf } from "../value.ts";
+import { createIterationLimit } from "../state/paths.ts";
+import { refreshFrom, traceChange, type Traced, traceInput } from "../input/references.ts";
+import { mapOf, textsOf } from "../value.ts";
 import { type Entry, mayChangeHosts, mayMakeSecrets } from "./outline.ts";
 import { Owners } from "./owners.ts";
 import type { Plan } from "./plan.ts";
@@ -155,14 +159,30 @@ export function stateScope(view: View): Scope {
 }
 
 /** Returns the state after a successful run, or `undefined` for a destiny, a dry or a partial run. */
-export function finalState(view: View): ValueMap | undefined {
+export function finalState(view: View, given: ValueMap): Traced | undefined {
   const { what, isDry, isPartial } = view.plan;
   if (!("scenario" in what) || isDry || isPartial) return undefined;
-  const state = changeState(
-    what.state,
-    what.scenario.stateChanges.map(({ change }) => change),
-    stateScope(view),
-  );
-  what.service.checkState(state);
+  const scope = stateScope(view);
+  const input = traceInput(what.scenario.input, given, mapOf(valueIn(scope, "input")));
+  const limit = createIterationLimit();
+  let state: Traced = { value: what.state, references: what.references ?? [] };
+  for (const { change } of what.scenario.stateChanges) {
+    const after = changeState(state.value, [change], scope, limit);
+    state = traceChange(state, after, (state, input) => {
+      const apart = { ...scope, secrets: secretsApartFrom(scope.secrets, what.scenario.place) };
+      return changeState(state, [change], extend(apart, { input }));
+    }, input);
+  }
+  if (what.scenario.name === CONVERGE) state = refreshFrom(input, state);
+  what.service.checkState(state.value);
   return state;
+}
+
+/** Reads the same secrets, but what is derived from them is not masked in the run. */
+function secretsApartFrom(secrets: Secrets, place: SourcePosition): Secrets {
+  return new Secrets((path, field) =>
+    field === undefined
+      ? secrets.resolve(path, place)
+      : { [field]: secrets.resolve(`${path}#${field}`, place) }
+  );
 }

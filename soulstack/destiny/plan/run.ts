@@ -14,6 +14,7 @@
 import type { Value, ValueMap } from "../../../lib/lang/template/values.ts";
 import type { TaskEvent, TaskProgress } from "../../../proto/gen/soul/keeper_pb.ts";
 import { type Finding, findingsOf, SourceError } from "../finding.ts";
+import type { Reference } from "../input/references.ts";
 import { type Batch, batchesOf } from "./batches.ts";
 import { type CommandOutput, commandOutputOf } from "./command_output.ts";
 import { HostProgress, type HostRequest, INHERITED, type RunContext } from "./host_progress.ts";
@@ -41,7 +42,11 @@ export type { ProgressReport, TaskReport };
 export type RunAction =
   | { readonly kind: "request"; readonly request: HostRequest }
   | { readonly kind: "wait" }
-  | { readonly kind: "commit"; readonly state: ValueMap | undefined }
+  | {
+    readonly kind: "commit";
+    readonly state: ValueMap | undefined;
+    readonly references?: readonly Reference[];
+  }
   /** `faults` lists run-level errors, such as an invalid state. Task errors are in the reports. */
   | {
     readonly kind: "lock";
@@ -325,7 +330,8 @@ export class Run {
     const faults = findingsAboutSkipped(skipped, this.plan);
     if (faults.length > 0 && !this.plan.isDry) return { kind: "lock", faults, journal: "open" };
     try {
-      return { kind: "commit", state: finalState(this.#view) };
+      const { value: state, references = [] } = finalState(this.#view, this.#order.input) ?? {};
+      return { kind: "commit", state, ...references.length > 0 && { references } };
     } catch (error) {
       return { kind: "lock", faults: masked(findingsOf(error), this.plan.secrets) };
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok } from "node:assert";
+import type { ValueMap } from "../../../lib/lang/template/values.ts";
 import { exec, MANIFEST, member, orderOf, play, refused, scenario } from "../testing.ts";
 import { migrateState } from "./migrate.ts";
 
@@ -68,12 +69,14 @@ Deno.test("migrateState() applies all migrations, or none", () => {
       "{from_version: 2, to_version: 3, transform: [{foreach: '${ state.old }', as: h, do: [{set: {path: 'state.hosts.${ h }.up', value: true}}]}, {delete: {path: state.old}}]}",
   });
   ok("service" in what);
-  deepStrictEqual(migrateState(what.service, { hosts: ["a.example"] }, 1), {
+  const migrate = (value: ValueMap, version: number) =>
+    migrateState(what.service, { value, references: [] }, version).value;
+  deepStrictEqual(migrate({ hosts: ["a.example"] }, 1), {
     hosts: { "a.example": { up: true } },
   });
   match(
-    refused(() => migrateState(what.service, { hosts: [], old: 1n }, 1)),
+    refused(() => migrate({ hosts: [], old: 1n }, 1)),
     /001_to_002.yml.*migration_failed/,
   );
-  match(refused(() => migrateState(what.service, {}, 4)), /migration_failed/);
+  match(refused(() => migrate({}, 4)), /migration_failed/);
 });

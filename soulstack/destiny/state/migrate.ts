@@ -15,14 +15,15 @@ import { Secrets } from "../secrets.ts";
 import type { ServiceDefinition } from "../source/definition.ts";
 import type { Transform } from "../source/migrations.ts";
 import { createIterationLimit, findAt, storable, withValueAt } from "./paths.ts";
+import { traceChange, type Traced } from "../input/references.ts";
 
 /** @throws SourceError `migration_failed`. */
 export function migrateState(
   service: ServiceDefinition,
-  before: ValueMap,
+  before: Traced,
   version: number,
   secrets: Secrets = new Secrets(() => undefined),
-): ValueMap {
+): Traced {
   const { stateVersion, migrations, place } = service;
   if (version > stateVersion) {
     throw sourceError(
@@ -35,9 +36,13 @@ export function migrateState(
     const scope = { values: {}, secrets, nowMs: 0 };
     let state = before;
     for (let from = version; from < stateVersion; from++) {
-      state = transform(state, migrations.get(from) ?? [], scope);
+      const limit = createIterationLimit();
+      for (const step of migrations.get(from) ?? []) {
+        const after = transform(state.value, [step], scope, limit);
+        state = traceChange(state, after, (marked) => applyMigration(marked, [step]));
+      }
     }
-    service.checkState(state);
+    service.checkState(state.value);
     return state;
   } catch (error) {
     throw new SourceError(

@@ -18,7 +18,7 @@ import { type Alongside, startRun } from "../runs/start.ts";
 import type { Actor } from "../store/audit.ts";
 import { FREE, getIncarnation, LOCKED } from "../store/incarnations.ts";
 import { type DriftReport, readDriftReport } from "../runs/drift_report.ts";
-import { buildRequestedSpec } from "./operate.ts";
+import { buildRequestedSpec, explainUncreated } from "./operate.ts";
 
 /** Starts a drift check and returns the ID of its run. */
 export async function startDriftCheck(
@@ -35,7 +35,7 @@ export async function startDriftCheck(
     checkedAfter: incarnation.last_run,
     hasOtherInput: isOtherInput(incarnation, contract, order.input),
     drift: { source: actor.source, lastRun: incarnation.last_run },
-  });
+  }).catch((error) => explainUncreated(fleet, incarnation, CONVERGE, error));
 }
 
 /** Runs a drift check and waits for its report. */

@@ -8,12 +8,13 @@
  */
 
 import type { JsonObject } from "@bufbuild/protobuf";
+import { SourceError } from "../../destiny/finding.ts";
 import { CONVERGE } from "../../destiny/input/stored.ts";
 import { CHANNELS } from "../cluster/channels.ts";
 import type { Fleet } from "../fleet.ts";
 import { listMembers } from "../hosts/members.ts";
 import { problem } from "../problem.ts";
-import { changedInputOf, isOtherInput } from "../runs/input.ts";
+import { changedInputOf, isOtherInput, keepsInputOf } from "../runs/input.ts";
 import { getScenario, type StoredRunSpec } from "../runs/run_spec.ts";
 import { narrowRun } from "../runs/selection.ts";
 import { type Alongside, startRun } from "../runs/start.ts";
@@ -36,7 +37,8 @@ async function buildRunSpec(
   input: object,
   isDry = false,
 ): Promise<StoredRunSpec> {
-  const { name, service, ref, spec, state, hidden, state_schema_version: version } = incarnation;
+  const { name, service, ref, spec, state, references, hidden } = incarnation;
+  const version = incarnation.state_schema_version;
   const pin = await catalogue.pinService(service, ref);
   const { stateVersion } = await catalogue.service(pin);
   if (stateVersion !== version) {
@@ -49,7 +51,7 @@ async function buildRunSpec(
     pin,
     isDry,
     input: input as JsonObject,
-    operation: { name, scenario, spec, state, hidden },
+    operation: { name, scenario, spec, state, references, hidden },
     hosts: await listMembers(sql, name),
     nowMs: Date.now(),
   };
@@ -57,6 +59,7 @@ async function buildRunSpec(
 
 interface ScenarioOptions extends Selection {
   readonly input?: object | undefined;
+  readonly input_version?: string | undefined;
   readonly reuse_input?: boolean | undefined;
   readonly close_entries?: readonly string[] | undefined;
   readonly dry_run?: boolean | undefined;
@@ -70,12 +73,15 @@ export async function buildRequestedSpec(
   fleet: Fleet,
   incarnation: Incarnation,
   scenario: string,
-  { input = {}, reuse_input = false, dry_run = false }: ScenarioOptions,
+  { input = {}, input_version: version, reuse_input = false, dry_run = false }: ScenarioOptions,
 ): Promise<StoredRunSpec> {
   const order = await buildRunSpec(fleet, incarnation, scenario, input, dry_run);
-  if (scenario !== CONVERGE && !reuse_input) return order;
+  if (scenario !== CONVERGE && !reuse_input && version === undefined) return order;
   const unit = getScenario(await fleet.catalogue.service(order.pin), scenario);
-  return { ...order, input: changedInputOf(incarnation, unit, order.input) };
+  return {
+    ...order,
+    input: changedInputOf(fleet.seal, incarnation, unit, { changes: order.input, version }),
+  };
 }
 
 /**
@@ -90,12 +96,14 @@ export async function optionsOf(
   scenario: string,
 ): Promise<RunOptions> {
   const service = await catalogue.service(order.pin);
-  const { stateChanges, creates, input } = getScenario(service, scenario);
-  const keepsInput = creates || scenario === CONVERGE || incarnation === undefined ||
-    scenario === incarnation.created_scenario;
+  const unit = getScenario(service, scenario);
+  const { stateChanges, input } = unit;
+  const keepsInput = incarnation === undefined || keepsInputOf(incarnation, unit);
   const changesInput = keepsInput && incarnation && isOtherInput(incarnation, input, order.input);
+  const { omitted = [], offline = [], selection: { tags, skip_tags } = {} } = order;
   return {
     keepsInput,
+    isWhole: !tags && !skip_tags && omitted.length === offline.length,
     ...keepsInput && { inputFields: [...input.keys()] },
     converges: keepsInput || !service.scenarios.has(CONVERGE),
     statusIfPartial: stateChanges.length > 0 || changesInput ? "drift" : "ready",
@@ -133,7 +141,28 @@ export async function runScenario(
   }, {
     ...await optionsOf(fleet, incarnation, order, scenario),
     ...dry_run ? { checkedAfter: incarnation.last_run } : { wasFree: true },
-  });
+  }).catch((error) => explainUncreated(fleet, incarnation, scenario, error));
+}
+
+/** Rethrows the refusal of a run, with its likely cause if the creation has never succeeded. */
+export async function explainUncreated(
+  { sql }: Fleet,
+  { name, created_scenario, state, last_run }: Incarnation,
+  scenario: string,
+  error: unknown,
+): Promise<never> {
+  const hasTried = created_scenario !== null && created_scenario !== scenario && last_run !== null;
+  if (!(error instanceof SourceError) || !hasTried || Object.keys(state).length > 0) throw error;
+  const history = await sql`
+    select from state_history where incarnation = ${name} and not is_migration limit 1`;
+  if (history.count > 0) throw error;
+  const advice =
+    `"${name}" has no state, because its creation has not succeeded: run "${created_scenario}" again, with its stored input (--reuse-input)`;
+  throw new SourceError(
+    error.findings.map((finding) =>
+      finding.inputPath ? finding : { ...finding, message: `${finding.message}; ${advice}` }
+    ),
+  );
 }
 
 /**
@@ -258,7 +287,7 @@ export async function cancelRun(fleet: Fleet, actor: Actor, run: string): Promis
       update runs set cancel_requested = true where apply_id = ${run} returning status, incarnation, kind`;
     if (row === undefined) throw problem("not-found", `There is no run ${run}`);
     if (row.status !== "applying") {
-      throw problem("conflict", `Cannot cancel run ${run}: it has ended with status ${row.status}`);
+      throw problem("conflict", `Cannot cancel run ${run}: it has already ended`);
     }
     await writeAudit(
       sql,

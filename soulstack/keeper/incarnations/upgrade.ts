@@ -14,11 +14,11 @@ import { changedFields, storedInputAfter } from "../../destiny/input/stored.ts";
 import { describeEntries } from "../../destiny/plan/journal_entry.ts";
 import { Secrets } from "../../destiny/secrets.ts";
 import { migrateState } from "../../destiny/state/migrate.ts";
-import { fromJson, mapOf, toJson } from "../../destiny/value.ts";
+import { toJson } from "../../destiny/value.ts";
 import type { Fleet } from "../fleet.ts";
 import { problem } from "../problem.ts";
 import { commitState } from "../runs/ending.ts";
-import { storedInputOf, valuesOf } from "../runs/input.ts";
+import { stateOf, storedInputOf } from "../runs/input.ts";
 import { type Actor, writeAudit } from "../store/audit.ts";
 import type { Queries } from "../store/database.ts";
 import { FREE, getIncarnation, type Incarnation, takeIncarnation } from "../store/incarnations.ts";
@@ -59,10 +59,8 @@ export async function upgradeIncarnation(
   const [reached] = await database`
     select 1 from state_history where incarnation = ${name} and not is_migration limit 1`;
   const state = !reached && Object.keys(incarnation.state).length === 0
-    ? {}
-    : findings.attempt(() =>
-      migrateState(definition, mapOf(fromJson(incarnation.state)), version, secrets)
-    );
+    ? stateOf(incarnation)
+    : findings.attempt(() => migrateState(definition, stateOf(incarnation), version, secrets));
   const error = findings.list().map(formatFinding).join("\n") || null;
   const run = {
     apply_id: newUlid(),
@@ -91,11 +89,11 @@ export async function upgradeIncarnation(
         jsonb(sql, details)
       } where name = ${name}`;
     } else {
-      if (!isDeepStrictEqual(toJson(state), incarnation.state)) {
+      if (!isDeepStrictEqual(toJson(state.value), incarnation.state)) {
         await requireEmptyJournal(sql, incarnation);
       }
       await commitState(sql, seal, run, state, secrets);
-      const changed = changedFields(valuesOf(incarnation.state), state);
+      const changed = changedFields(stateOf(incarnation), state);
       const { newerState } = storedInputAfter(storedInputOf(incarnation), changed);
       await sql`
         update incarnations set ref = ${ref}, state_schema_version = ${definition.stateVersion},

@@ -7,24 +7,26 @@
  * @module
  */
 
-import { isDeepStrictEqual } from "node:util";
 import * as z from "zod";
-import { REDACTED } from "../../../lib/base/redact.ts";
 import { newUlid } from "../../../lib/base/ulid.ts";
-import { problem } from "../problem.ts";
 import { writeAudit } from "../store/audit.ts";
 import { json } from "../store/database.ts";
-import { maskedCopy } from "../store/incarnations.ts";
-import { type Action, checkAction, pinAction } from "../voyages/actions.ts";
 import type { Cadence } from "../voyages/cadences.ts";
-import type { Recipe } from "../voyages/recipe.ts";
-import { resolveTargets } from "../voyages/targets.ts";
-import { checkTiming, nextDue, type Timing } from "../voyages/timing.ts";
-import { APPLY_ID, MASKED, TEXT, TIME, VALUES } from "./fields.ts";
-import { type Call, found, inserted, operation } from "./operation.ts";
+import { nextDue } from "../voyages/timing.ts";
+import {
+  changeCadence,
+  checkRecipe,
+  mergeTiming,
+  switchTo,
+  update,
+  versionOfCadence,
+} from "./cadence_update.ts";
+import { describeCadence, getCadence, selectCadences } from "./cadence_view.ts";
+import { MASKED_VALUES, TEXT, TEXTS, TIME, VALUES } from "./fields.ts";
+import { inserted, operation } from "./operation.ts";
 import { pageOf, PAGING, readPage } from "./page.ts";
 import { ALIASES, KIND, RECIPE, resolveAliases, toRecipe } from "./recipe.ts";
-import { flatten, listVoyages, VOYAGE, VOYAGE_FILTERS, voyageDrift } from "./voyages.ts";
+import { listVoyages, VOYAGE, VOYAGE_FILTERS } from "./voyages.ts";
 
 const SETTINGS = z.object({
   name: TEXT.trim().min(1).max(200),
@@ -47,9 +49,14 @@ const CADENCE = z.object({
   last_drift: VOYAGE.shape.drift.describe("The drift result of the newest voyage."),
   last_error: TEXT.optional().describe("Why the last due time started no voyage."),
   last_skipped: z.boolean().describe("The previous voyage was running at the last due time."),
-  input: MASKED.optional().describe(
-    "Secrets are masked. Absent for a command, and if the targets may have several services.",
+  input: MASKED_VALUES.optional().describe(
+    "Secrets are masked. Absent for a command, if the targets may have several services, and if your permissions do not cover them.",
   ),
+  command: TEXT.optional().describe("The command, or what the module acts on. Secrets are masked."),
+  is_scoped: z.boolean().describe(
+    "The permission of run_as_aid has a scope, which limits the targets.",
+  ),
+  removed_targets: TEXTS.describe("The named targets that no longer exist. Jobs skip them."),
   run_as_aid: TEXT,
   created_by_aid: TEXT,
   created_at: TIME,
@@ -63,108 +70,6 @@ const CHANGEABLE = RECIPE.omit({ kind: true }).partial().extend({
   tags: RECIPE.shape.tags.nullable(),
   skip_tags: RECIPE.shape.skip_tags.nullable(),
 });
-
-function selectCadences({ sql }: Call) {
-  return sql`select *, now(), run_as as run_as_aid, created_by as created_by_aid,
-      '/v1/cadences/' || cadence_id as location,
-      (select status from voyages where cadence_id = c.cadence_id
-        order by created_at desc limit 1) as last_status,
-      (select ${voyageDrift(sql)} from voyages v where cadence_id = c.cadence_id
-        order by created_at desc limit 1) as last_drift
-    from cadences c`;
-}
-
-async function getCadence(call: Call, key: string): Promise<Cadence> {
-  const id = APPLY_ID.safeParse(key).data ?? "";
-  const rows = await call.sql<Cadence[]>`${selectCadences(call)}
-    where cadence_id = ${id} or name = ${key} order by cadence_id = ${id} desc`;
-  return found(rows, "cadence", key);
-}
-
-async function showCadence(call: Call, key: string): Promise<object> {
-  const cadence = await getCadence(call, key);
-  // A schedule of 0.6.0 or earlier has no masked copy, even of an empty input.
-  const isEmpty = () => Object.keys(openInput(call, cadence)).length === 0;
-  return flatten({ ...cadence, input: cadence.input ?? (isEmpty() ? {} : null) });
-}
-
-function openInput({ fleet }: Call, { cadence_id, sealed_input }: Cadence): Action["input"] {
-  return fleet.seal.openJson(`${cadence_id} input`, sealed_input);
-}
-
-/**
- * Checks that the caller may start the recipe now, and that it is valid. Returns the input as it
- * may be shown, which needs one definition of its secrets for all targets.
- */
-async function checkRecipe(
-  { sql, fleet, actor, caller }: Call,
-  recipe: Recipe,
-  input: Action["input"],
-): Promise<Cadence["input"]> {
-  const targets = await resolveTargets(sql, caller.aid, recipe);
-  const secrets = await checkAction(fleet, actor, await pinAction(fleet, recipe, input), targets);
-  if (Object.keys(input).length === 0) return {};
-  const { service, incarnations } = recipe.target;
-  const hasOneSource = recipe.kind === "push" || service || incarnations?.length === 1;
-  return secrets && hasOneSource ? maskedCopy(input, secrets) : null;
-}
-
-function mergeTiming(
-  before: Partial<Timing>,
-  given: Partial<Record<keyof Timing, unknown>>,
-): Timing {
-  const { schedule_kind = before.schedule_kind } = given;
-  const kept = schedule_kind === before.schedule_kind ? before : {};
-  const timing = {
-    schedule_kind,
-    interval_seconds: given.interval_seconds ?? kept.interval_seconds ?? null,
-    cron_expr: given.cron_expr ?? kept.cron_expr ?? null,
-    time_zone: given.time_zone ?? before.time_zone ?? "UTC",
-  } as Timing;
-  checkTiming(timing);
-  return timing;
-}
-
-/** Stores a change, unless another request has changed the cadence since it was read. */
-async function update(
-  call: Call,
-  before: Cadence,
-  columns: Record<string, unknown>,
-  audited: object,
-) {
-  const { cadence_id, name } = before;
-  await call.sql.begin(async (sql) => {
-    const { count } = await sql`
-      update cadences set ${sql(columns)}, revision = revision + 1, updated_at = now()
-      where cadence_id = ${cadence_id} and run_as = ${before.run_as}
-        and recipe = ${json(sql, before.recipe)} and sealed_input = ${before.sealed_input}`;
-    if (count === 0) {
-      throw problem("conflict", `Cadence "${name}" was changed by another request: try again`);
-    }
-    await writeAudit(
-      sql,
-      call.actor,
-      "cadence.updated",
-      { cadence_id, name, ...audited },
-      cadence_id,
-    );
-  }).catch((error) => {
-    if (error.constraint_name !== "cadences_name_key") throw error;
-    inserted([], "cadence", String(columns.name));
-  });
-  return await showCadence(call, cadence_id);
-}
-
-/** A cadence that is enabled again does not make up for the due times of its pause. */
-function switchTo(enabled: boolean, before: Cadence) {
-  const isOverdue = enabled && !before.enabled && before.next_run_at <= before.now;
-  return {
-    enabled,
-    // An upgrade leaves the reason of its pause here.
-    ...!before.enabled && { last_error: null, last_skipped: false },
-    ...isOverdue && { next_run_at: nextDue(before, before.next_run_at, before.now) },
-  };
-}
 
 function switchOperation(action: "enable" | "disable", summary: string) {
   return operation({
@@ -217,7 +122,7 @@ export const CADENCE_OPERATIONS = [
           cadence_id,
         );
       });
-      return await showCadence(call, cadence_id);
+      return await describeCadence(call, await getCadence(call, cadence_id));
     },
   }),
   operation({
@@ -237,7 +142,9 @@ export const CADENCE_OPERATIONS = [
         call.sql`${selectCadences(call)} where (enabled or not ${enabled})
           and (${!kind} or recipe ->> 'kind' = ${kind ?? ""}) order by created_at desc, cadence_id`,
       );
-      return { ...page, items: page.items.map(flatten) };
+      const items = [];
+      for (const row of page.items) items.push(await describeCadence(call, row as Cadence));
+      return { ...page, items };
     },
   }),
   operation({
@@ -245,65 +152,36 @@ export const CADENCE_OPERATIONS = [
     right: "cadence.list",
     name: "cadence.get",
     summary: "Show a schedule",
-    input: ID,
-    reply: CADENCE,
-    run: (call, { cadence_id }) => showCadence(call, cadence_id),
+    input: { ...ID, with_version: z.boolean().default(false) },
+    reply: CADENCE.extend({ version: TEXT.optional().describe("Only with with_version.") }),
+    async run(call, { cadence_id, with_version }) {
+      const cadence = await getCadence(call, cadence_id);
+      const version = with_version ? versionOfCadence(call, cadence) : undefined;
+      return { ...await describeCadence(call, cadence), version };
+    },
   }),
   operation({
     route: "PATCH /cadences/{cadence_id}",
     right: "cadence.update",
     summary:
-      "Change a schedule, which then runs with your permissions unless it keeps another operator's secret input; omitted fields are unchanged",
+      "Change a schedule, which then runs with your permissions unless it keeps another operator's secret input or targets; omitted fields are unchanged",
     input: {
       ...ID,
       ...SETTINGS.partial().shape,
       ...CHANGEABLE.shape,
       ...ALIASES.shape,
-      input: VALUES.optional(),
+      input: VALUES.optional().describe("Replaces the whole input."),
+      input_changes: VALUES.optional().describe(
+        'Replaces these fields of the input. null removes one, and "REDACTED" keeps a secret.',
+      ),
+      version: TEXT.optional().describe(
+        "The version that the request changes. Other changes since are kept, or are a conflict.",
+      ),
     },
     reply: CADENCE,
-    async run(call, { cadence_id: key, input: given, ...fields }) {
-      const [before, { seal }] = [await getCadence(call, key), call.fleet];
-      const owner = `${before.cadence_id} input`;
-      if (given && [given, before.input].every((each) => JSON.stringify(each).includes(REDACTED))) {
-        throw problem(
-          "validation-failed",
-          `The input replaces that of the schedule: give each secret again in place of "${REDACTED}"`,
-        );
-      }
-      const input = given ?? openInput(call, before);
-      const changes = Object.entries(resolveAliases(fields)).filter(([, value]) =>
-        value !== undefined
-      );
-      const recipe = toRecipe({ ...before.recipe, ...Object.fromEntries(changes) });
-      const timing = mergeTiming(before, fields);
-      // Otherwise an operator could send another operator's secret input to a host of their choice.
-      const keepsOwner = !given && before.run_as !== call.caller.aid &&
-        Object.keys(input).length > 0 && !isDeepStrictEqual(input, before.input);
-      if (keepsOwner && !isDeepStrictEqual(recipe, toRecipe(before.recipe))) {
-        throw problem(
-          "forbidden",
-          `The input of schedule "${before.name}" belongs to "${before.run_as}": give the input again to take the schedule over`,
-        );
-      }
-      const shown = await checkRecipe(call, recipe, input);
-      const isRetimed = Object.entries(timing).some(([name, value]) =>
-        value !== before[name as keyof Timing]
-      );
-      return await update(call, before, {
-        name: fields.name ?? before.name,
-        overlap_policy: fields.overlap_policy ?? before.overlap_policy,
-        ...fields.enabled !== undefined && switchTo(fields.enabled, before),
-        ...isRetimed && { ...timing, next_run_at: nextDue(timing, before.now, before.now) },
-        ...!keepsOwner && {
-          recipe: json(call.sql, recipe),
-          input: shown && json(call.sql, shown),
-          sealed_input: seal.closeJson(owner, input),
-          run_as: call.caller.aid,
-          last_error: null,
-          last_skipped: false,
-        },
-      }, { changes: Object.fromEntries(changes), input_changed: given !== undefined });
+    async run(call, { cadence_id, input, input_changes: inputChanges, version, ...given }) {
+      const changes = { fields: resolveAliases(given), input, inputChanges, version };
+      return await changeCadence(call, await getCadence(call, cadence_id), changes);
     },
   }),
   switchOperation("enable", "Resume a schedule"),

@@ -11,7 +11,7 @@ import { COVEN as COVEN_FORM } from "../../destiny/source/shapes.ts";
 import type { Json } from "../../destiny/value.ts";
 import { MAX_TRAIT_LENGTH } from "../../hosts/host_settings.ts";
 import { AID as AID_FORM } from "../access/first_operator.ts";
-import { mask } from "../../destiny/mask.ts";
+import { mask, maskExceptReferences } from "../../destiny/mask.ts";
 
 export const NAME = z.string().regex(
   /^[a-z0-9][a-z0-9-]{0,62}$/,
@@ -63,6 +63,10 @@ export const TEXT = z.string();
 export const TEXTS = z.array(TEXT);
 export const MAYBE_TEXT = TEXT.nullable();
 export const MASKED = z.unknown().overwrite(mask).describe("Secrets are masked.");
+/** An input or a state. */
+export const MASKED_VALUES = z.unknown().overwrite(maskExceptReferences).describe(
+  "Secrets are masked. A vault: reference is shown.",
+);
 
 export const MODULE_NAME = z.string().trim().min(1).max(100).describe("Such as core.cmd.shell.");
 export const TAGS = setOf(z.string().trim().min(1).max(100), 100).min(1).optional();

@@ -4,6 +4,7 @@
 
 import type { JsonObject } from "@bufbuild/protobuf";
 import * as z from "zod";
+import type { Contract } from "../../destiny/input/field.ts";
 import { CONVERGE } from "../../destiny/input/stored.ts";
 import { Secrets } from "../../destiny/secrets.ts";
 import { toJson } from "../../destiny/value.ts";
@@ -12,13 +13,13 @@ import { applyCheck } from "../incarnations/apply_check.ts";
 import { createIncarnation } from "../incarnations/create.ts";
 import { destroyIncarnation, rerunLast, runScenario, unlock } from "../incarnations/operate.ts";
 import { upgradeIncarnation } from "../incarnations/upgrade.ts";
-import { inputOf } from "../runs/input.ts";
+import { inputOf, inputVersionOf, keepsInputOf } from "../runs/input.ts";
 import { json } from "../store/database.ts";
 import { ANY_STATUS, DRIFT_RESULTS, getIncarnation, shownInput } from "../store/incarnations.ts";
 import {
   APPLY_ID,
   COVENS,
-  MASKED,
+  MASKED_VALUES,
   MAYBE_TEXT,
   NAME,
   REASON,
@@ -78,8 +79,8 @@ export const INCARNATION = z.object({
   covens: TEXTS,
   follows_covens: z.boolean(),
   traits: VALUES,
-  spec: MASKED,
-  state: MASKED,
+  spec: MASKED_VALUES,
+  state: MASKED_VALUES,
   created_scenario: MAYBE_TEXT,
   created_by_aid: MAYBE_TEXT,
   created_at: TIME,
@@ -219,8 +220,13 @@ export const INCARNATION_OPERATIONS = [
     input: { name: NAME },
     reply: z.object({
       commit: TEXT,
-      items: z.array(DESCRIBED_SCENARIO),
-      reusable_input: MASKED.describe("The input that converge starts from. Secrets are masked."),
+      items: z.array(DESCRIBED_SCENARIO.extend({
+        reusable_input: MASKED_VALUES.optional().describe("Of converge and of a create scenario."),
+        input_version: TEXT.optional().describe("The version of reusable_input."),
+      })),
+      reusable_input: MASKED_VALUES.describe(
+        "The input that converge starts from. Secrets are masked.",
+      ),
     }),
     async run(call, { name }) {
       await requireIncarnation(call, name);
@@ -230,11 +236,18 @@ export const INCARNATION_OPERATIONS = [
       const { scenarios } = await catalogue.service(pin);
       const secrets = new Secrets(() => undefined);
       secrets.hide(incarnation.hidden);
-      const reusable = inputOf(incarnation, scenarios.get(CONVERGE)?.input ?? new Map());
+      const show = (contract: Contract = new Map()) =>
+        shownInput(toJson(inputOf(incarnation, contract)) as JsonObject, secrets);
       return {
         commit: pin.commit,
-        items: [...scenarios.values()].map(describeScenario),
-        reusable_input: shownInput(toJson(reusable) as JsonObject, secrets),
+        items: [...scenarios.values()].map((scenario, index, all) => ({
+          ...describeScenario(scenario, index, all),
+          ...keepsInputOf(incarnation, scenario) && {
+            reusable_input: show(scenario.input),
+            input_version: inputVersionOf(seal, incarnation, scenario),
+          },
+        })),
+        reusable_input: show(scenarios.get(CONVERGE)?.input),
       };
     },
   }),
@@ -250,6 +263,9 @@ export const INCARNATION_OPERATIONS = [
       ),
       reuse_input: z.boolean().optional().describe(
         "Merges the input into that of the incarnation, as converge always does.",
+      ),
+      input_version: TEXT.optional().describe(
+        "The version that the input changes, from the list of scenarios. Other changes since are kept, or are a conflict. Implies reuse_input.",
       ),
       dry_run: z.boolean().optional(),
       ...SELECTION,
@@ -371,8 +387,8 @@ export const INCARNATION_OPERATIONS = [
       z.object({
         history_id: TEXT,
         scenario: TEXT,
-        state_before: MASKED,
-        state_after: MASKED,
+        state_before: MASKED_VALUES,
+        state_after: MASKED_VALUES,
         changed_by_aid: MAYBE_TEXT,
         apply_id: TEXT,
         created_at: TIME,

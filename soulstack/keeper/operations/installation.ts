@@ -46,7 +46,9 @@ export const INSTALLATION_OPERATIONS = [
       correlation_id: TEXT.optional(),
       payload_voyage: TEXT.optional(),
       payload_herald: TEXT.optional(),
-      q: SEARCH.optional().describe("Text in the type, the operator or the payload."),
+      q: SEARCH.optional().describe(
+        "Text in the type, the operator, the payload, or the name of a job's schedule.",
+      ),
       started_after: TIME.optional(),
       started_before: TIME.optional(),
       ...PAGING,
@@ -70,7 +72,12 @@ export const INSTALLATION_OPERATIONS = [
           from audit_log, lateral (select payload::text as payload_text,
             replace(replace(event, 'cadence', 'schedule'), 'voyage', 'job') as plain_event) searched
           where ${filters(sql, { event, aid, source, correlation_id })}
-          and ${contains(sql, ["event", "plain_event", "aid", "correlation_id", "payload_text"], q)}
+          and (${
+          contains(sql, ["event", "plain_event", "aid", "correlation_id", "payload_text"], q)
+        }
+            or correlation_id in (select unnest(array[voyage_id, run])
+              from cadences join voyages using (cadence_id) join voyage_targets on voyage = voyage_id
+              where ${q !== ""} and ${contains(sql, ["name"], q)}))
           and payload @> ${
           json(sql, { voyage_id: rest.payload_voyage, herald: rest.payload_herald })
         }

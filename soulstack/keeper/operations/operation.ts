@@ -97,7 +97,10 @@ export function inserted<Row>(
   name: string,
 ): Row {
   if (row === undefined) {
-    throw problem(`${kind}-already-exists`, `The ${kind} "${name}" exists already`);
+    throw problem(
+      `${kind}-already-exists`,
+      `The ${kind.replace("cadence", "schedule")} "${name}" exists already`,
+    );
   }
   return row;
 }

@@ -10,7 +10,18 @@
 import * as z from "zod";
 import { cancelRun } from "../incarnations/operate.ts";
 import { openOutput } from "../ledger/task_output.ts";
-import { APPLY_ID, MASKED, MAYBE_TEXT, NAME, SID, TEXT, TEXTS, TIME, VALUES } from "./fields.ts";
+import { DRIFT_RESULTS } from "../store/incarnations.ts";
+import {
+  APPLY_ID,
+  MASKED_VALUES,
+  MAYBE_TEXT,
+  NAME,
+  SID,
+  TEXT,
+  TEXTS,
+  TIME,
+  VALUES,
+} from "./fields.ts";
 import { type Call, found, operation } from "./operation.ts";
 import {
   contains,
@@ -34,7 +45,7 @@ export const RUN = z.object({
   ref: TEXT,
   commit: TEXT,
   dry_run: z.boolean(),
-  input: MASKED,
+  input: MASKED_VALUES,
   selection: VALUES.nullable().describe("The limit and the tags that the operator gave."),
   is_partial: z.boolean().describe("Hosts or tasks were left out, so the state was not changed."),
   can_apply: z.boolean().describe("The run is a saved dry run, and no other run has followed it."),
@@ -100,6 +111,7 @@ const ONE = { name: NAME, apply_id: APPLY_ID };
 const FILTERS = {
   status: RUN.shape.status.optional(),
   kind: z.enum(["scenario", "destroy", "drift", "upgrade"]).optional(),
+  drift: z.enum(DRIFT_RESULTS).optional().describe("Only the drift checks with this result."),
   started_after: TIME.optional(),
 };
 const ALL_FILTERS = z.object({
@@ -123,21 +135,25 @@ export interface RunKey {
   readonly apply_id: string;
 }
 
+/** Returns the SQL condition for a row of `runs r`, with its row of `incarnations i` if any. */
+export function coversRun(sql: Call["sql"], grant: Call["grant"]) {
+  return grant.covers({
+    incarnation: sql`incarnation`,
+    service: sql`r.service`,
+    covens: sql`coalesce(former_covens, i.covens)`,
+    traits: sql`coalesce(former_traits, i.traits)`,
+  });
+}
+
 /**
  * Selects the incarnation runs or the pushes in the caller's scope. A push is in scope only if all
  * its hosts are.
  */
 export function selectRuns({ sql, grant }: Reader, arePushes: boolean) {
-  const subject = {
-    incarnation: sql`incarnation`,
-    service: sql`r.service`,
-    covens: sql`coalesce(former_covens, i.covens)`,
-    traits: sql`coalesce(former_traits, i.traits)`,
-  };
   const inScope = arePushes
     ? sql`kind = 'push' and not exists (select 1 from run_hosts left join souls s using (sid)
       where run = apply_id and not ${grant.coversHost()})`
-    : sql`incarnation is not null and ${grant.covers(subject)}`;
+    : sql`incarnation is not null and ${coversRun(sql, grant)}`;
   return sql`select apply_id, kind, incarnation, r.service, scenario, r.ref, r.commit, input,
     is_dry as dry_run, r.status, waiting, error, started_by as started_by_aid, started_at,
     finished_at, options -> 'selection' as selection, is_partial,
@@ -204,6 +220,9 @@ function selectFiltered(
   const { sort = "started_at", sort_dir = "desc" } = input;
   return call.sql`${selectRuns(call, false)}
     and ${filters(call.sql, { "r.status": status, "r.service": service, incarnation, kind })}
+    and (${!input.drift} or kind = 'drift' and result is not null and ${input.drift ?? ""} = case
+      when result ->> 'drifted' <> '0' then 'drifted'
+      when r.status = 'success' and result ->> 'unsupported' = '0' then 'clean' else 'unchecked' end)
     and started_at >= ${started_after ?? "-infinity"}::text::timestamptz
     and started_at <= ${started_before ?? "infinity"}::text::timestamptz
     and (${contains(call.sql, ["incarnation", "scenario", "r.service", "started_by"], q)}

@@ -8,6 +8,9 @@
  */
 
 import * as z from "zod";
+import { Grant } from "../access/grant.ts";
+import { findScope } from "../access/permission.ts";
+import { DRIFT_RESULTS } from "../store/incarnations.ts";
 import { parseSid, SID_FORM } from "../../destiny/modules/sid.ts";
 import { type Format, HOST_FORMAT, JUMP_FORMAT, USER_FORMAT } from "../../ssh/destination.ts";
 import { CHANNELS } from "../cluster/channels.ts";
@@ -30,6 +33,7 @@ import {
 } from "./fields.ts";
 import { type Call, found, operation } from "./operation.ts";
 import { contains, filters, pageOf, PAGING, readPage, SEARCH } from "./page.ts";
+import { coversRun } from "./runs.ts";
 
 export const SOUL_STATUS = z.enum([
   "pending",
@@ -229,7 +233,8 @@ export const SOUL_OPERATIONS = [
     route: "GET /souls/{sid}/history",
     right: "soul.list",
     name: "soul.history",
-    summary: "List the runs that included a host, newest first",
+    summary:
+      "List the runs that included a host, newest first; of incarnations only those that you may read",
     input: {
       sid: SID,
       type: oneOrMany(z.enum(["scenario", "errand"])),
@@ -246,15 +251,25 @@ export const SOUL_OPERATIONS = [
         scenario: TEXT,
         dry_run: z.boolean(),
         status: TEXT,
+        drift: z.enum(DRIFT_RESULTS).nullable().describe("The host's result in a drift check."),
         started_at: TIME,
       }),
     ).extend({ sid: TEXT }),
     async run(call, { sid, type, since, ...paging }) {
       await requireSoul(call, sid);
-      const query = call.sql`select * from (
+      const { sql, caller: { permissions } } = call;
+      const isReadable = findScope(permissions, "incarnation.history")
+        ? coversRun(sql, new Grant(sql, permissions, "incarnation.history"))
+        : sql`false`;
+      const query = sql`select * from (
           select apply_id, apply_id as id, kind, incarnation, scenario, is_dry as dry_run, h.status,
-            started_at, case when kind = 'errand' then kind else 'scenario' end as type
-          from run_hosts h join runs on apply_id = run where sid = ${sid}) history
+            started_at, case when kind = 'errand' then kind else 'scenario' end as type,
+            case when kind = 'drift' and h.status = 'success' then (
+              select case when bool_or(t.status = 'changed') then 'drifted'
+                when bool_or(t.status = 'unknown') then 'unchecked' else 'clean' end
+              from task_results t where t.run = h.run and t.sid = h.sid) end as drift
+          from run_hosts h join runs r on apply_id = run left join incarnations i on name = incarnation
+          where sid = ${sid} and (incarnation is null or ${isReadable})) history
         where ${filters(call.sql, { type })}
           and started_at > ${since ?? "-infinity"}::text::timestamptz
         order by started_at desc, apply_id`;

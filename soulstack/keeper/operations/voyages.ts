@@ -113,7 +113,11 @@ function selectVoyages({ sql, caller }: Call, action: "read" | "cancel" = "read"
 }
 
 async function getVoyage(call: Call, id: string, action?: "cancel") {
-  return found(await call.sql`${selectVoyages(call, action)} and voyage_id = ${id}`, "voyage", id);
+  return found(
+    await call.sql`${selectVoyages(call, action)} and voyage_id = ${id}`,
+    "batch job",
+    id,
+  );
 }
 
 export async function listVoyages(
@@ -256,7 +260,7 @@ export const VOYAGE_OPERATIONS = [
         const { count } = await sql`update voyages set cancel_requested = true
           where voyage_id = ${voyage_id} and finished_at is null`;
         if (count === 0) {
-          throw problem("conflict", `Cannot cancel voyage ${voyage_id}: it has ended`);
+          throw problem("conflict", `Cannot cancel batch job ${voyage_id}: it has ended`);
         }
         await writeAudit(sql, call.actor, "voyage.cancelled", { voyage_id }, voyage_id);
       });

@@ -9,17 +9,24 @@
 
 import type { JsonObject } from "@bufbuild/protobuf";
 import { newUlid } from "../../../lib/base/ulid.ts";
-import type { ValueMap } from "../../../lib/lang/template/values.ts";
+import { listedNames } from "../../../lib/base/words.ts";
 import { formatFinding } from "../../destiny/finding.ts";
 import { changedFields, storedInputAfter } from "../../destiny/input/stored.ts";
 import type { Secrets } from "../../destiny/secrets.ts";
+import type { Traced } from "../../destiny/input/references.ts";
 import { toJson } from "../../destiny/value.ts";
-import { storedInputOf, valuesOf } from "./input.ts";
+import { stateOf, storedInputOf, valuesOf } from "./input.ts";
 import { readErrandResult } from "./errand_result.ts";
 import { markUnchecked, recordDrift } from "./drift_report.ts";
 import { writeAudit } from "../store/audit.ts";
 import type { Database, Queries } from "../store/database.ts";
-import { ANY_STATUS, conceal, getIncarnation, releaseIncarnation } from "../store/incarnations.ts";
+import {
+  ANY_STATUS,
+  conceal,
+  getIncarnation,
+  type Incarnation,
+  releaseIncarnation,
+} from "../store/incarnations.ts";
 import { markSecretsComplete } from "../store/known_secrets.ts";
 import { jsonb, storableText } from "../store/records.ts";
 import { underLease } from "../store/run_ledger.ts";
@@ -44,14 +51,15 @@ export async function commitState(
   sql: Queries,
   seal: Seal,
   run: Pick<RunRow, "apply_id" | "incarnation" | "scenario" | "kind" | "commit" | "started_by">,
-  state: ValueMap,
+  state: Traced,
   secrets: Secrets,
 ): Promise<void> {
   const { shown, sealed } = conceal(
     seal,
     `${run.incarnation} state`,
-    toJson(state) as JsonObject,
+    toJson(state.value) as JsonObject,
     secrets,
+    state.references,
   );
   const isMigration = run.kind === "upgrade";
   await sql`
@@ -91,35 +99,26 @@ async function reasonOf(
 async function markDrift(
   sql: Queries,
   { apply_id, incarnation, scenario }: RunRow,
-  reason: string,
+  details: { reason: string; skipped_hosts?: readonly string[] },
 ) {
   // With drift of several causes, no single scenario but a converging one repairs all of it.
   await sql`
     update incarnations set drift = case when drift is null or drift ->> 'scenario' = ${scenario}
-      then ${jsonb(sql, { apply_id, scenario, reason })} else drift - 'scenario' end
+      then ${jsonb(sql, { apply_id, scenario, ...details })} 
+      else drift - 'scenario' || ${jsonb(sql, details.skipped_hosts ? details : {})} end
     where name = ${incarnation}`;
 }
 
-/** Releases the incarnation after a run that left out hosts, tasks or open work. Keeps its state. */
-async function endPartialRun(sql: Queries, row: RunRow) {
-  await sql`update runs set is_partial = true where apply_id = ${row.apply_id}`;
-  if (row.options.statusIfPartial !== "ready") {
-    await markDrift(sql, row, "The run left out hosts or tasks");
-  }
-  await releaseIncarnation(sql, row.incarnation ?? "");
-}
-
-/** Ends the drift that a complete run has repaired, and keeps its input for later runs. */
-async function recordCompleteRun(
+/** Keeps the input of a run for later runs, if its scenario does, and notes the `changed` fields. */
+async function storeInput(
   sql: Queries,
   seal: Seal,
   row: RunRow,
-  state: ValueMap,
+  before: Incarnation,
+  changed: readonly string[],
   secrets: Secrets,
 ): Promise<void> {
-  const { apply_id, scenario, options: { converges = false, keepsInput, inputFields } } = row;
-  const before = await getIncarnation(sql, seal, row.incarnation ?? "", ANY_STATUS);
-  const changed = changedFields(valuesOf(before.state), valuesOf(toJson(state) as JsonObject));
+  const { apply_id, scenario, options: { keepsInput, inputFields } } = row;
   const run = keepsInput
     ? {
       scenario,
@@ -136,8 +135,53 @@ async function recordCompleteRun(
   );
   await sql`
     update incarnations set applied_input = ${jsonb(sql, shown)}, sealed_input = ${sealed},
-      newer_state = ${[...newerState]},
-      drift = case when ${converges} or drift ->> 'scenario' = ${scenario} then null else drift end,
+      newer_state = ${[...newerState]}
+    where name = ${before.name}`;
+}
+
+/**
+ * Releases the incarnation after a run that left out hosts, tasks or open work. Keeps its state. If
+ * only offline hosts are missing, the input counts, so that the next run does not undo it.
+ */
+async function endPartialRun(
+  sql: Queries,
+  seal: Seal,
+  row: RunRow,
+  ending: Ending,
+  hosts: readonly RunHost[],
+): Promise<void> {
+  const { apply_id, incarnation, options: { isWhole, keepsInput, statusIfPartial } } = row;
+  await sql`update runs set is_partial = true where apply_id = ${apply_id}`;
+  const storesInput = ending.kind === "commit" && isWhole && keepsInput;
+  if (storesInput) {
+    const before = await getIncarnation(sql, seal, incarnation ?? "", ANY_STATUS);
+    await storeInput(sql, seal, row, before, [], ending.secrets);
+  }
+  if (statusIfPartial !== "ready") {
+    const skipped = hosts.filter(({ status }) => status === "skipped").map(({ sid }) => sid);
+    const reason = storesInput
+      ? `The input is stored, but the run skipped these offline hosts: ${listedNames(skipped)}`
+      : "The run left out hosts or tasks";
+    await markDrift(sql, row, { reason, ...skipped.length > 0 && { skipped_hosts: skipped } });
+  }
+  await releaseIncarnation(sql, incarnation ?? "");
+}
+
+/** Ends the drift that a complete run has repaired, and keeps its input for later runs. */
+async function recordCompleteRun(
+  sql: Queries,
+  seal: Seal,
+  row: RunRow,
+  state: Traced,
+  secrets: Secrets,
+): Promise<void> {
+  const { scenario, options: { converges = false } } = row;
+  const before = await getIncarnation(sql, seal, row.incarnation ?? "", ANY_STATUS);
+  const changed = changedFields(stateOf(before), state);
+  await storeInput(sql, seal, row, before, changed, secrets);
+  await sql`
+    update incarnations
+    set drift = case when ${converges} or drift ->> 'scenario' = ${scenario} then null else drift end,
       drift_check = case when not ${converges || changed.length > 0} then drift_check end
     where name = ${before.name}`;
   if (converges) await markSecretsComplete(sql, row);
@@ -220,16 +264,17 @@ export function endRun(
     const { statusIfPartial, keepsInput, wasFree } = row.options;
     // After a failed creation, the hosts are not in the desired state even if none was reached.
     if (locks && (hasReached || !wasFree) && (statusIfPartial !== "ready" || keepsInput)) {
-      await markDrift(sql, row, "The run failed, and may have changed only some hosts");
+      await markDrift(sql, row, { reason: "The run failed, and may have changed only some hosts" });
     }
     if (locks) await lockIncarnation(sql, row, reason, failed);
     else if (isUntouched) await releaseIncarnation(sql, incarnation ?? "");
     else if (kind === "destroy" && reason === null) {
       await sql`delete from incarnations where name = ${incarnation} and last_run = ${run}`;
     } else if (ending.kind === "commit" && ending.state !== undefined) {
-      await recordCompleteRun(sql, seal, row, ending.state, ending.secrets);
-      await commitState(sql, seal, row, ending.state, ending.secrets);
-    } else if (holds) await endPartialRun(sql, row);
+      const state = { value: ending.state, references: ending.references ?? [] };
+      await recordCompleteRun(sql, seal, row, state, ending.secrets);
+      await commitState(sql, seal, row, state, ending.secrets);
+    } else if (holds) await endPartialRun(sql, seal, row, ending, hosts);
     else if (kind === "drift") {
       if (reason === null || failed.length > 0) await recordDrift(sql, row, reason === null);
       else await markUnchecked(sql, incarnation ?? "");

@@ -6,13 +6,20 @@ import type { JsonObject } from "@bufbuild/protobuf";
 import type { ValueMap } from "../../../lib/lang/template/values.ts";
 import type { Contract } from "../../destiny/input/field.ts";
 import { mergeInput } from "../../destiny/input/merge.ts";
-import { currentInput, type StoredInput } from "../../destiny/input/stored.ts";
+import { CONVERGE, currentInput, type StoredInput } from "../../destiny/input/stored.ts";
 import type { Scenario } from "../../destiny/source/scenario.ts";
+import type { Traced } from "../../destiny/input/references.ts";
 import { fieldOf, fromJson, mapOf, showValue, toJson } from "../../destiny/value.ts";
+import type { Seal } from "../ledger/seal.ts";
 import type { Incarnation } from "../store/incarnations.ts";
+import { editVersion, versionOf } from "./versions.ts";
 
 export function valuesOf(json: JsonObject): ValueMap {
   return mapOf(fromJson(json));
+}
+
+export function stateOf({ state, references }: Incarnation): Traced {
+  return { value: valuesOf(state), references };
 }
 
 export function storedInputOf({ appliedInput, newerState }: Incarnation): StoredInput {
@@ -21,7 +28,7 @@ export function storedInputOf({ appliedInput, newerState }: Incarnation): Stored
 
 /** Returns the values that an incarnation has for the fields of a scenario. */
 export function inputOf(incarnation: Incarnation, contract: Contract): ValueMap {
-  return currentInput(contract, storedInputOf(incarnation), valuesOf(incarnation.state));
+  return currentInput(contract, storedInputOf(incarnation), stateOf(incarnation));
 }
 
 /** Whether `converge` without input would run with other values than these. */
@@ -38,12 +45,32 @@ export function isOtherInput(
   });
 }
 
-/** Returns the incarnation's input for a scenario, with an operator's changes. */
+/** Whether an incarnation keeps the input of a scenario for later runs. */
+export function keepsInputOf(incarnation: Incarnation, { name, creates }: Scenario): boolean {
+  return creates || name === CONVERGE || name === incarnation.created_scenario;
+}
+
+function ownerOf({ name, created_at }: Incarnation, scenario: Scenario): string {
+  return `${name} ${created_at.getTime()} ${scenario.name} input`;
+}
+
+/** Returns the version of the incarnation's input for a scenario. */
+export function inputVersionOf(seal: Seal, incarnation: Incarnation, scenario: Scenario): string {
+  return versionOf(seal, ownerOf(incarnation, scenario), inputOf(incarnation, scenario.input));
+}
+
+/** Returns the incarnation's input for a scenario, with an operator's changes to `version`. */
 export function changedInputOf(
+  seal: Seal,
   incarnation: Incarnation,
   scenario: Scenario,
-  changes: JsonObject,
+  { changes, version }: { readonly changes: JsonObject; readonly version: string | undefined },
 ): JsonObject {
-  const merged = mergeInput(scenario, inputOf(incarnation, scenario.input), valuesOf(changes));
+  const merged = editVersion(
+    seal,
+    ownerOf(incarnation, scenario),
+    { version, current: inputOf(incarnation, scenario.input) },
+    (opened) => mergeInput(scenario, opened, valuesOf(changes)),
+  );
   return toJson(merged) as JsonObject;
 }

@@ -29,6 +29,7 @@ export interface StoredRunSpec {
   /** Absent for a push, in which case `pin` refers to a destiny. */
   readonly operation?: Pick<Incarnation, "name" | "spec" | "state" | "hidden"> & {
     readonly scenario: string;
+    readonly references?: Incarnation["references"];
   };
   /** Set for an errand, which has no sources and therefore an empty `pin`. */
   readonly errand?: Errand;
@@ -85,6 +86,7 @@ export async function loadRunSpec(
       scenario: getScenario(service, operation.scenario),
       incarnation: { name: operation.name, ref: pin.ref, spec: valueOf(operation.spec) },
       state: valueOf(operation.state),
+      references: operation.references,
     }));
   return {
     unit: "scenario" in what ? what.scenario : what,

@@ -9,7 +9,8 @@
 
 import type { JsonObject } from "@bufbuild/protobuf";
 import type { Secrets } from "../../destiny/secrets.ts";
-import { fromJson, toJson } from "../../destiny/value.ts";
+import { type Reference, withReferences } from "../../destiny/input/references.ts";
+import { fromJson, mapOf, toJson } from "../../destiny/value.ts";
 import { problem } from "../problem.ts";
 import type { Seal } from "../ledger/seal.ts";
 import type { Queries } from "./database.ts";
@@ -57,6 +58,8 @@ export interface Incarnation {
   readonly created_scenario: string | null;
   readonly spec: JsonObject;
   readonly state: JsonObject;
+  /** The values of the state that came from a `vault:` reference. */
+  readonly references: readonly Reference[];
   /** The input of the last run that converged the hosts. */
   readonly appliedInput: JsonObject;
   /** The fields of the state that other runs have changed since. */
@@ -65,12 +68,12 @@ export interface Incarnation {
   readonly hidden: string[];
 }
 
-type Row = Omit<Incarnation, "appliedInput" | "newerState" | "hidden"> & {
+type Row = Omit<Incarnation, "references" | "appliedInput" | "newerState" | "hidden"> & {
   readonly newer_state: string[] | null;
   readonly applied_input: JsonObject | null;
 } & Record<`sealed_${"spec" | "state" | "input"}`, string | null>;
 
-type Concealed = { value: JsonObject; hidden: string[] };
+type Concealed = { value: JsonObject; hidden: string[]; references?: readonly Reference[] };
 
 /** Returns a copy of the value with secrets masked. */
 export function maskedCopy(value: JsonObject, secrets: Secrets): JsonObject {
@@ -84,20 +87,25 @@ export function shownInput(input: JsonObject, secrets: Secrets): JsonObject {
   return maskedCopy(Object.fromEntries(given), secrets);
 }
 
-/** Returns the masked and the encrypted column of a value. Without secrets, `sealed` is `null`. */
+/**
+ * Returns the masked and the encrypted column of a value. Without secrets, `sealed` is `null`. The
+ * masked one has the `references` in place of their values.
+ */
 export function conceal(
   seal: Seal,
   owner: `${string} ${"spec" | "state" | "applied input"}`,
   value: JsonObject,
   secrets: Secrets,
+  references: readonly Reference[] = [],
 ): { shown: JsonObject; sealed: string | null } {
-  const shown = maskedCopy(value, secrets);
+  const masked = mapOf(fromJson(maskedCopy(value, secrets)));
+  const shown = toJson(withReferences({ value: masked, references })) as JsonObject;
   if (JSON.stringify(shown) === JSON.stringify(value)) return { shown, sealed: null };
   return {
     shown,
     sealed: seal.closeJson(
       owner,
-      { value, hidden: secrets.listIn(fromJson(value)) } satisfies Concealed,
+      { value, hidden: secrets.listIn(fromJson(value)), references } satisfies Concealed,
     ),
   };
 }
@@ -118,13 +126,13 @@ export async function getIncarnation(
   const { status, last_run } = row;
   if (!allowed.includes(status)) {
     const advice = FREE.includes(status)
-      ? "it is not locked"
+      ? "is not locked"
       : LOCKED.includes(status)
-      ? `look at run ${last_run}, then unlock it with a reason`
-      : `wait for run ${last_run}, or cancel it`;
+      ? `is locked: look at run ${last_run}, then unlock it with a reason`
+      : `has a run in progress: wait for run ${last_run}, or cancel it`;
     throw problem(
       status === "migration_failed" ? "migration-failed" : "incarnation-locked",
-      `Incarnation "${name}" has status ${status}: ${advice}`,
+      `Incarnation "${name}" ${advice}`,
     );
   }
   const reveal = (key: string, value: JsonObject, sealed: string | null): Concealed =>
@@ -137,6 +145,7 @@ export async function getIncarnation(
     ...row,
     spec: spec.value,
     state: state.value,
+    references: state.references ?? [],
     appliedInput: input.value,
     newerState: row.newer_state ?? Object.keys(state.value),
     hidden: [...spec.hidden, ...state.hidden, ...input.hidden],

@@ -50,6 +50,8 @@ export interface RunOptions {
   readonly converges?: boolean;
   /** Whether later drift checks use the input of a complete run. */
   readonly keepsInput?: boolean;
+  /** Whether the run has all tasks, and all hosts but the offline ones that it skips. */
+  readonly isWhole?: boolean;
   /** The input fields that the scenario declares, if the incarnation keeps the input. */
   readonly inputFields?: readonly string[];
   /** Of a dry run: the incarnation's last run at its start. Any later run outdates the result. */

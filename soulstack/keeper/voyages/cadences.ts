@@ -15,7 +15,7 @@ import { type Action, pinAction } from "./actions.ts";
 import { insertVoyage } from "./create.ts";
 import type { Recipe } from "./recipe.ts";
 import { describeRefusal } from "./refusal.ts";
-import { resolveTargets } from "./targets.ts";
+import { listRemovedTargets, resolveTargets, withoutTargets } from "./targets.ts";
 import { nextDue, type Timing } from "./timing.ts";
 
 export interface Cadence extends Timing {
@@ -42,9 +42,10 @@ const MAX_PARALLEL = 10;
 async function prepare(fleet: Fleet, cadence: Cadence) {
   const { cadence_id, recipe, run_as } = cadence;
   try {
-    const targets = await resolveTargets(fleet.sql, run_as, recipe);
+    const removed = await listRemovedTargets(fleet.sql, recipe);
+    const targets = await resolveTargets(fleet.sql, run_as, withoutTargets(recipe, removed));
     const input = fleet.seal.openJson<Action["input"]>(`${cadence_id} input`, cadence.sealed_input);
-    return { ...await pinAction(fleet, recipe, input), targets, cadence: cadence_id };
+    return { ...await pinAction(fleet, recipe, input), targets, removed, cadence };
   } catch (error) {
     return describeRefusal(fleet, error);
   }

@@ -11,11 +11,14 @@ import { jsonb } from "../store/records.ts";
 import type { Action } from "./actions.ts";
 import type { Recipe } from "./recipe.ts";
 import { withUnfinishedFirst } from "./repair_order.ts";
+import { REMOVED } from "./targets.ts";
 
 interface NewVoyage extends Action {
   readonly targets: string[];
   readonly scheduleAt?: string | undefined;
-  readonly cadence?: string;
+  /** The targets that a schedule names, but that no longer exist. They are listed as skipped. */
+  readonly removed?: string[];
+  readonly cadence?: { readonly cadence_id: string; readonly name: string };
 }
 
 export function batchSizeOf({ batch }: Recipe, total: number): number {
@@ -36,16 +39,17 @@ export async function insertVoyage(
   sql: Queries,
   seal: Seal,
   actor: Actor,
-  { recipe, input, pin, targets, scheduleAt, cadence }: NewVoyage,
+  { recipe, input, pin, targets, removed = [], scheduleAt, cadence }: NewVoyage,
 ): Promise<string> {
   const [id, total] = [newUlid(), targets.length];
   await sql`
     insert into voyages (voyage_id, cadence_id, recipe, sealed_input, pin, scope_size, batch_size,
       fail_threshold, status, schedule_at, started_by)
-    values (${id}, ${cadence ?? null}, ${jsonb(sql, recipe)}, ${
+    values (${id}, ${cadence?.cadence_id ?? null}, ${jsonb(sql, recipe)}, ${
     seal.closeJson(`${id} input`, input)
   },
-      ${pin && jsonb(sql, pin)}, ${total}, ${batchSizeOf(recipe, total)},
+      ${pin && jsonb(sql, pin)}, ${total + removed.length},
+      ${recipe.batch ? batchSizeOf(recipe, total) : total + removed.length},
       ${failureLimitOf(recipe, total)},
       ${scheduleAt ? "scheduled" : "pending"}, ${
     scheduleAt ?? null
@@ -54,7 +58,14 @@ export async function insertVoyage(
   await sql`
     insert into voyage_targets (voyage, position, target_id)
     select ${id}, number - 1, name from unnest(${ordered}::text[]) with ordinality t(name, number)`;
-  const payload = { voyage_id: id, cadence_id: cadence, ...recipe, scope_size: total };
+  if (removed.length > 0) {
+    await sql`
+      insert into voyage_targets (voyage, position, target_id, status, message, finished_at)
+      select ${id}, ${total}::int + number - 1, name, 'skipped', ${REMOVED}, now()
+      from unnest(${removed}::text[]) with ordinality t(name, number)`;
+  }
+  const { cadence_id, name } = cadence ?? {};
+  const payload = { voyage_id: id, cadence_id, name, ...recipe, scope_size: total };
   await writeAudit(sql, actor, "voyage.started", payload, id);
   return id;
 }
