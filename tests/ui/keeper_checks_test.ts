@@ -150,7 +150,10 @@ Deno.test({
       await page.getByRole("link", { name: "nightly" }).click();
       await shows(region(page, "Input"), /four.*REDACTED/);
       await button(page, "Edit").click();
-      await field(page, "New input").fill('{"port": 85}');
+      await field(page, "port").fill("85");
+      await button(page, "Save").click();
+      await shows(page.getByRole("alert"), /belongs to "former"/);
+      await field(page, "word").fill("MARKED-4");
       await button(page, "Save").click();
       await shows(region(page, "Input"), "85");
       strictEqual((await get()).run_as_aid, "admin");

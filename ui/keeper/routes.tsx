@@ -22,7 +22,7 @@ import { Fetched } from "./parts/fetched.tsx";
 import { DriftFormScreen, RunFormScreen } from "./runs/run_form.tsx";
 import { RunScreen } from "./runs/run_screen.tsx";
 import { RunsScreen } from "./runs/runs_screen.tsx";
-import { CreateScheduleScreen } from "./schedules/create_screen.tsx";
+import { CreateScheduleScreen, EditScheduleScreen } from "./schedules/form_screen.tsx";
 import { ScheduleScreen } from "./schedules/schedule_screen.tsx";
 import { SchedulesScreen } from "./schedules/schedules_screen.tsx";
 
@@ -108,6 +108,7 @@ const ROUTES: Readonly<Record<string, (props: { params: readonly string[] }) => 
   "/schedules": SchedulesScreen,
   "/new-schedule": CreateScheduleScreen,
   "/schedules/*": ScheduleScreen,
+  "/schedules/*/edit": EditScheduleScreen,
   "/cloud": CloudScreen,
   "/audit": AuditScreen,
 };

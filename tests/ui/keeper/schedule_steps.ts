@@ -48,6 +48,7 @@ export async function managesSchedules({ page, sql, admin }: Site): Promise<void
     region(page, "Job").getByRole("group", { name: `Output of ${SIDS[1]}` }),
     "up for 42 days",
   );
+  await shows(region(page, "Command"), "echo up for");
   await inspect(page, "schedule");
   await button(page, "Edit").click();
   await field(page, "Every").fill("6");

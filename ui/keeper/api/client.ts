@@ -72,6 +72,11 @@ export function isInDoubt(error: unknown): boolean {
   return detailOf(error, "isInDoubt") === true;
 }
 
+/** Whether another user has changed what a form has edited. */
+export function isEditConflict(error: unknown): boolean {
+  return String(detailOf(error, "type")).endsWith("/edit-conflict");
+}
+
 function unanswered({ method }: RequestInit, cause: unknown): CodedError {
   const details = { isInDoubt: method !== undefined };
   return new CodedError("unavailable", "The Keeper does not answer", { cause, details });
@@ -100,7 +105,7 @@ export function createClient(token: string, onRejected: (reason: string) => void
       .catch(() => ({}));
     if (response.status === 401) onRejected(detail);
     throw new CodedError(CODES[response.status] ?? "unavailable", detail, {
-      details: { faults: errors, isInDoubt: init.method && !type && response.status >= 500 },
+      details: { type, faults: errors, isInDoubt: init.method && !type && response.status >= 500 },
     });
   };
   const changes = createCell(0);

@@ -51,12 +51,17 @@ export interface Incarnation {
   readonly service_version: string;
   readonly commit: string;
   readonly status: string;
-  readonly status_details: { readonly apply_id?: string; readonly reason?: string } | null;
+  readonly status_details: {
+    readonly apply_id?: string;
+    readonly scenario?: string;
+    readonly reason?: string;
+  } | null;
   readonly drift_check: string | null;
   readonly last_run: string | null;
   readonly covens: readonly string[];
   readonly traits: JsonObject;
   readonly state: JsonObject;
+  readonly created_scenario: string | null;
   readonly created_by_aid: string | null;
   readonly created_at: string;
   readonly updated_at: string;
@@ -105,6 +110,9 @@ export interface Scenario {
   readonly description?: string;
   readonly kind: "create" | "destroy" | "operation";
   readonly input_schema: Contract;
+  /** The input that an incarnation keeps for this scenario, and its version. */
+  readonly reusable_input?: JsonObject;
+  readonly input_version?: string;
 }
 
 /** The hosts and tasks that a run is limited to, and its batches. */
@@ -220,7 +228,11 @@ export interface Cadence extends Timing {
   readonly last_error?: string;
   readonly last_skipped: boolean;
   readonly input?: JsonObject;
+  readonly command?: string;
   readonly run_as_aid: string;
+  readonly is_scoped: boolean;
+  readonly removed_targets: readonly string[];
+  readonly version?: string;
 }
 
 export interface Provider {

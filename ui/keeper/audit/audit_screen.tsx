@@ -122,7 +122,13 @@ function EventPanel({ event, onClose }: { event: AuditEvent; onClose(): void }) 
         ]}
       />
       <h3>Details</h3>
-      <Values value={event.payload} label="Details" none="The event has no details." />
+      <Values
+        value={Object.fromEntries(
+          Object.entries(event.payload).map(([key, value]) => [inPlainWords(key), value]),
+        )}
+        label="Details"
+        none="The event has no details."
+      />
       <details>
         <summary>As JSON</summary>
         <Code label="Payload" text={JSON.stringify(event.payload, null, 2)} />

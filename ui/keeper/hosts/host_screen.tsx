@@ -20,6 +20,7 @@ import { describeMemory, describeSystem, presenceOf } from "../parts/facts.ts";
 
 type HostRun = Pick<Run, "apply_id" | "kind" | "scenario" | "dry_run" | "status" | "started_at"> & {
   readonly incarnation: string | null;
+  readonly drift: string | null;
 };
 
 const COLUMNS: readonly Column<HostRun>[] = [
@@ -31,7 +32,7 @@ const COLUMNS: readonly Column<HostRun>[] = [
         ? titleOf(run)
         : <Link to={runPath(run.incarnation, run.apply_id)}>{titleOf(run)}</Link>,
   },
-  { title: "Result", width: 112, cell: ({ status }) => <Status value={status} /> },
+  { title: "Result", width: 112, cell: ({ status, drift }) => <Status value={drift ?? status} /> },
   { title: "Incarnation", isSpare: true, cell: ({ incarnation }) => incarnation },
   { title: "Started", width: 100, isSpare: true, cell: (run) => <When time={run.started_at} /> },
 ];
@@ -74,7 +75,7 @@ export function HostScreen({ params: [sid = ""] }: { params: readonly string[] }
                 columns={COLUMNS}
                 idOf={(run) => run.apply_id}
                 pageSize={10}
-                empty={<p className="muted">No run has included this host.</p>}
+                empty={<p className="muted">No run that you may see has included this host.</p>}
               />
             </Card>
           </Columns>

@@ -15,7 +15,8 @@ import { withQuery } from "../api/client.ts";
 import type { Listing, RunStarted, Soul } from "../api/replies.ts";
 import { useDenial, useQuery } from "../api/session.ts";
 import { InputFields } from "../input/fields.tsx";
-import { useInput, useScenarios } from "../input/scenarios.ts";
+import { useScenarios } from "../input/scenarios.ts";
+import { useInput } from "../input/typed_input.ts";
 import { Fetched } from "../parts/fetched.tsx";
 import { Refusal, useSubmission } from "../parts/submit.tsx";
 import { parseList } from "../parts/values.tsx";
@@ -79,7 +80,7 @@ function CreateForm({ services }: { services: readonly Service[] }) {
   const scenarios = useScenarios("services", form.service);
   const creating = scenarios.value?.items.filter(({ kind }) => kind === "create") ?? [];
   const scenario = creating.find(({ name }) => name === form.create_scenario) ?? creating[0];
-  const input = useInput(scenario?.input_schema);
+  const input = useInput(`${form.service} ${scenario?.name}`, scenario?.input_schema);
   const hosts = parseHosts(form.hosts);
   const coven = useDebounced(parseList(form.covens.toLowerCase())?.join() ?? "");
   const members = useQuery<Listing<Soul>>(

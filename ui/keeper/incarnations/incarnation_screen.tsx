@@ -19,7 +19,7 @@ import { JournalCard } from "../parts/journal_card.tsx";
 import { incarnationStatusOf, Status, toneOf } from "../parts/status.tsx";
 import { Refusal, useSubmission } from "../parts/submit.tsx";
 import { Chips, Values, When } from "../parts/values.tsx";
-import { findBlocker, isLocked, useRecovery } from "../runs/recovery.tsx";
+import { findBlocker, isLocked, unfinishedCreationOf, useRecovery } from "../runs/recovery.tsx";
 import { runPath, RunsTable, useShowRun } from "../runs/runs_table.tsx";
 import { DriftCard } from "./drift_card.tsx";
 import { MembersCard } from "./members_card.tsx";
@@ -112,7 +112,10 @@ export function IncarnationScreen({ params: [name = ""] }: { params: readonly st
 function StatusNotice({ incarnation }: { incarnation: IncarnationWithHosts }) {
   const { name, status_details: details, last_run } = incarnation;
   const status = incarnationStatusOf(incarnation);
-  const title = HEADLINES[status];
+  const creation = unfinishedCreationOf(incarnation);
+  const title = creation
+    ? `The scenario ${creation} has not finished: run it again on all hosts`
+    : HEADLINES[status];
   const run = status !== "unchecked" && (details?.apply_id ?? last_run);
   if (title === undefined) return null;
   return (

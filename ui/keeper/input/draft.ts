@@ -171,13 +171,24 @@ function patchOf(
   next: JsonObject,
 ): JsonObject {
   return Object.fromEntries(
-    Object.keys({ ...shown, ...next }).flatMap((key) => {
+    Object.entries(editsOf(shown, next)).map(([key, after]) => {
       const each = propertyOf(field.properties ?? {}, key) ?? entryFieldOf(field) ?? ANY;
-      const stored = propertyOf(current, key) ?? each.default;
-      const [before, after = null] = [shown, next].map((of) => propertyOf(of, key));
-      if (JSON.stringify(before ?? null) === JSON.stringify(after)) return [];
-      if (!isObject(stored) || !isObject(after)) return [[key, after]];
-      return [[key, patchOf(each, stored, isObject(before) ? before : stored, after)]];
+      const [stored, before] = [propertyOf(current, key) ?? each.default, propertyOf(shown, key)];
+      if (!isObject(stored) || !isObject(after)) return [key, after];
+      return [key, patchOf(each, stored, isObject(before) ? before : stored, after)];
+    }),
+  );
+}
+
+/**
+ * Returns the fields that a form has edited, with `null` for those that it has emptied. A form sends
+ * only these, with the version that it opened, so that the Keeper keeps the changes of others.
+ */
+export function editsOf(opened: JsonObject, edited: JsonObject): JsonObject {
+  return Object.fromEntries(
+    Object.keys({ ...opened, ...edited }).flatMap((key) => {
+      const [before = null, after = null] = [opened, edited].map((of) => propertyOf(of, key));
+      return JSON.stringify(before) === JSON.stringify(after) ? [] : [[key, after]];
     }),
   );
 }

@@ -10,7 +10,7 @@ import { Text } from "../../core/parts/text.tsx";
 import { visible } from "../../core/text/safe.ts";
 import type { Contract, Field } from "../api/replies.ts";
 import type { Submission } from "../parts/submit.tsx";
-import { formatValue } from "../parts/values.tsx";
+import { formatValue, isReference } from "../parts/values.tsx";
 import {
   blankOf,
   type Draft,
@@ -231,7 +231,7 @@ function Single({ field, path, label, draft, onChange, submission }: EditorProps
     >
       <TextField
         {...props}
-        type={field.secret ? "password" : "text"}
+        type={field.secret && !isReference(draft) ? "password" : "text"}
         // Browsers ignore "off" in a password field, and would fill in the operator's saved token.
         autoComplete={field.secret ? "new-password" : "off"}
         {...text}

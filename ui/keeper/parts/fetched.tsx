@@ -8,6 +8,7 @@ import type { Remote } from "../../core/connection/remote.ts";
 import { Button } from "../../core/parts/button.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
+import { Text } from "../../core/parts/text.tsx";
 import { formatNumber } from "../../core/text/format.ts";
 import { describeFault, faultsOf, withQuery } from "../api/client.ts";
 import type { Listing } from "../api/replies.ts";
@@ -27,7 +28,26 @@ export function Fetched<T>(
   if (codeOf(of.error) === "notFound") {
     return <Empty icon="search" title="Not found">{formatError(of.error)}</Empty>;
   }
-  return <Load of={of} what={what}>{children}</Load>;
+  const hasFailed = of.status === "failed";
+  return (
+    <>
+      {hasFailed && (
+        <div className="notice attention" role="alert">
+          <strong>Cannot load {what}</strong>
+          <Text
+            lines
+            value={[formatError(of.error), ...faultsOf(of.error).map(describeFault)].join("\n")}
+          />
+          <div className="row">
+            <Button label="Try again" run={of.retry} />
+          </div>
+        </div>
+      )}
+      {(!hasFailed || of.value !== undefined) && (
+        <Load of={hasFailed ? { ...of, status: "ready" } : of} what={what}>{children}</Load>
+      )}
+    </>
+  );
 }
 
 /** The buttons for the previous and the next page. Renders nothing if there is only one page. */

@@ -4,11 +4,12 @@
 
 import { type ReactNode, useEffect, useRef, useState } from "react";
 import { formatError } from "../../../lib/base/errors.ts";
+import { Button } from "../../core/parts/button.tsx";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form } from "../../core/parts/form.tsx";
 import { Text } from "../../core/parts/text.tsx";
 import { capitalize } from "../../core/text/format.ts";
-import { type Client, describeFault, faultsOf, isInDoubt } from "../api/client.ts";
+import { type Client, describeFault, faultsOf, isEditConflict, isInDoubt } from "../api/client.ts";
 import { useClient } from "../api/session.ts";
 
 /** The state of a form's request. */
@@ -84,6 +85,11 @@ export function Refusal({ what, error }: { what: string; error: unknown }) {
             </li>
           ))}
         </ul>
+      )}
+      {isEditConflict(error) && (
+        <div className="row">
+          <Button label="Discard my changes" run={() => location.reload()} />
+        </div>
       )}
     </div>
   );

@@ -43,6 +43,20 @@ function flatten(value: Json, path: string): [string, Json][] {
   );
 }
 
+/** Whether a value names a secret in Vault, which runs read again. */
+export function isReference(value: Json): boolean {
+  return typeof value === "string" && value.startsWith("vault:");
+}
+
+function Leaf({ value }: { value: Json }) {
+  if (!isReference(value)) return <Text lines value={formatValue(value)} />;
+  return (
+    <span>
+      <Text mono value={formatValue(value)} /> <span className="muted">(Vault reference)</span>
+    </span>
+  );
+}
+
 /** The leaves of an object by their paths. */
 export function Values({ value, label, none }: { value: JsonObject; label: string; none: string }) {
   if (Object.keys(value).length === 0) return <p className="muted">{none}</p>;
@@ -54,7 +68,7 @@ export function Values({ value, label, none }: { value: JsonObject; label: strin
     <Facts
       items={rows.map((
         [path, leaf],
-      ) => [path, <Text key={path} lines value={formatValue(leaf)} />])}
+      ) => [path, <Leaf key={path} value={leaf} />])}
     />
   );
 }

@@ -23,12 +23,22 @@ export function findBlocker(incarnation: Incarnation, isDry: boolean): string | 
     : undefined;
 }
 
+/** Returns the create scenario if its last run did not finish. `converge` may need its state. */
+export function unfinishedCreationOf(
+  { status, status_details, created_scenario }: Incarnation,
+): string | undefined {
+  const scenario = status_details?.scenario;
+  return status === "drift" && scenario === created_scenario && scenario !== "converge"
+    ? scenario
+    : undefined;
+}
+
 const TEXTS = {
   unlock: {
     label: "Unlock",
     effect: "Unlocking allows new runs. It changes no host, and rolls nothing back: " +
       "inspect the hosts that failed first. The input of the failed run, such as a new " +
-      "password, is discarded.",
+      "password, is discarded, unless the incarnation was created with it.",
   },
   "rerun-last": {
     label: "Retry failed run",

@@ -20,11 +20,13 @@ import {
 } from "../api/replies.ts";
 import { useDenial, useQuery } from "../api/session.ts";
 import { InputFields } from "../input/fields.tsx";
-import { chooseScenario, useInput, useScenarios } from "../input/scenarios.ts";
+import { chooseScenario, useScenarios } from "../input/scenarios.ts";
+import { useInput } from "../input/typed_input.ts";
 import { Fetched } from "../parts/fetched.tsx";
 import { Refusal, useSubmission } from "../parts/submit.tsx";
 import { parseList } from "../parts/values.tsx";
-import { findBlocker } from "./recovery.tsx";
+import { useCheckedForm } from "./checked_forms.ts";
+import { findBlocker, unfinishedCreationOf } from "./recovery.tsx";
 import { useShowRun } from "./runs_table.tsx";
 
 const OPTIONS = [
@@ -83,17 +85,22 @@ interface FormProps {
   reusable: JsonObject;
 }
 
-function RunForm({ incarnation, scenarios, reusable }: FormProps) {
+function RunForm({ incarnation, scenarios }: FormProps) {
   const { name } = incarnation;
   const [denial, submission] = [useDenial(name), useSubmission()];
   const showRun = useShowRun(name, denial);
   const [wanted, setWanted] = useParam("scenario");
   const [check, setCheck] = useParam("check");
-  const scenario = chooseScenario(scenarios, wanted);
-  const current = scenario?.name === "converge" ? reusable : undefined;
-  const input = useInput(scenario?.input_schema, current, incarnation.state);
-  const [skipsOffline, setSkipsOffline] = useState(false);
-  const [options, setOptions] = useState<Record<string, string>>({});
+  const [suggested] = useState(unfinishedCreationOf(incarnation) ?? "");
+  const scenario = chooseScenario(scenarios, wanted || suggested);
+  const [earlier, remember] = useCheckedForm();
+  const input = useInput(scenario?.name, scenario?.input_schema, {
+    current: scenario?.reusable_input,
+    version: scenario?.input_version,
+    state: incarnation.state,
+  }, earlier?.drafts);
+  const [skipsOffline, setSkipsOffline] = useState(earlier?.skipsOffline ?? false);
+  const [options, setOptions] = useState(earlier?.options ?? {});
   const isDry = check !== "";
   const blocker = denial("incarnation.run") ?? findBlocker(incarnation, isDry);
   const start = (): void =>
@@ -101,6 +108,7 @@ function RunForm({ incarnation, scenarios, reusable }: FormProps) {
       const route = path`/incarnations/${name}/scenarios/${scenario?.name ?? ""}`;
       const { apply_id = "" } = await client.send<RunStarted>("POST", route, {
         input: input.value(),
+        input_version: input.version,
         dry_run: isDry,
         skip_offline: skipsOffline || undefined,
         ...Object.fromEntries(
@@ -110,6 +118,7 @@ function RunForm({ incarnation, scenarios, reusable }: FormProps) {
           ]),
         ),
       });
+      if (isDry) remember(apply_id, { drafts: input.drafts, options, skipsOffline });
       showRun(apply_id);
     });
   const aside = (
@@ -169,7 +178,7 @@ function DriftForm({ incarnation, scenarios, reusable }: FormProps) {
     Object.fromEntries(
       Object.entries(converge?.input_schema ?? {}).filter(([key]) => !Object.hasOwn(reusable, key)),
     ), [converge]);
-  const input = useInput(missing, undefined, state);
+  const input = useInput("converge", missing, { state });
   if (converge === undefined) {
     return (
       <Empty title="This service cannot be checked for drift">

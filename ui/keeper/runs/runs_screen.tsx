@@ -9,13 +9,21 @@ import { withQuery } from "../api/client.ts";
 import { statusOptions } from "../parts/status.tsx";
 import { RunsTable } from "./runs_table.tsx";
 
-const STATUSES = statusOptions(["applying", "success", "failed", "cancelled"]);
+const STATUSES = statusOptions([
+  "applying",
+  "success",
+  "drifted",
+  "unchecked",
+  "failed",
+  "cancelled",
+]);
 
 /** The runs of all incarnations. */
 export function RunsScreen() {
   const { navigate } = useShell();
   const [[text, setText], [status, setStatus]] = [useParam("q"), useParam("status")];
   const q = useDebounced(text);
+  const isDriftResult = status === "drifted" || status === "unchecked";
   return (
     <Page title="Runs" summary="Scenarios and drift checks of all incarnations, newest first" fill>
       <RunsTable
@@ -31,7 +39,7 @@ export function RunsScreen() {
             <Select inline label="Status" options={STATUSES} value={status} onChange={setStatus} />
           </div>
         }
-        route={withQuery("/runs", { q, status })}
+        route={withQuery("/runs", { q, [isDriftResult ? "drift" : "status"]: status })}
         empty={q || status ? <Empty title="No run matches the filter" /> : (
           <Empty
             icon="play"

@@ -36,11 +36,12 @@ export function targetsHosts(kind: string): boolean {
 }
 
 export function describeTarget(
-  { kind, target: { sids, incarnations, service, coven } }: Cadence,
+  { kind, target: { sids, incarnations, service, coven }, is_scoped, run_as_aid }: Cadence,
 ): string {
-  return [
+  const text = [
     formatList(sids ?? incarnations ?? []),
     service && `Service ${service}`,
     coven?.length && `Coven ${coven.join(" and ")}`,
   ].filter(Boolean).join(", ") || (targetsHosts(kind) ? "All hosts" : "All incarnations");
+  return is_scoped && !sids && !incarnations ? `${text} in the scope of ${run_as_aid}` : text;
 }

@@ -10,7 +10,7 @@ import { Card, Columns } from "../../core/parts/card.tsx";
 import { Facts, Page, Panel } from "../../core/parts/page.tsx";
 import type { Column } from "../../core/parts/table.tsx";
 import { Code, Link, Text } from "../../core/parts/text.tsx";
-import { count, formatNumber } from "../../core/text/format.ts";
+import { count, formatList, formatNumber } from "../../core/text/format.ts";
 import { withQuery } from "../api/client.ts";
 import type { Cadence } from "../api/replies.ts";
 import { useDenial, useQuery } from "../api/session.ts";
@@ -20,7 +20,6 @@ import { Refusal, RequestDialog, useSubmission } from "../parts/submit.tsx";
 import { Values, When } from "../parts/values.tsx";
 import { runPath } from "../runs/runs_table.tsx";
 import { describeAction, describeTarget, describeTiming } from "./describe.ts";
-import { EditDialog } from "./edit_dialog.tsx";
 import { OVERLAP } from "./timing_fields.tsx";
 
 interface Job {
@@ -28,7 +27,7 @@ interface Job {
   readonly status: string;
   readonly drift?: string;
   readonly created_at: string;
-  readonly summary: Record<"total" | "succeeded" | "failed", number>;
+  readonly summary: Record<"total" | "succeeded" | "failed" | "skipped", number>;
 }
 
 interface Target {
@@ -48,10 +47,10 @@ const COLUMNS: readonly Column<Job>[] = [
   {
     title: "Targets",
     grow: 2,
-    cell: ({ drift, summary: { succeeded, failed, total } }) =>
+    cell: ({ drift, summary: { succeeded, failed, skipped, total } }) =>
       `${formatNumber(succeeded)} of ${formatNumber(total)} ${drift ? "ran" : "succeeded"}${
         failed > 0 ? `, ${formatNumber(failed)} failed` : ""
-      }`,
+      }${skipped > 0 ? `, ${formatNumber(skipped)} skipped` : ""}`,
   },
 ];
 
@@ -62,9 +61,8 @@ export function ScheduleScreen({ params: [id = ""] }: { params: readonly string[
   const route = path`/cadences/${id}`;
   const remote = useQuery<Cadence>(route);
   const [cadence, denial, toggle] = [remote.value, useDenial(), useSubmission()];
-  const [dialog, setDialog] = useState<"edit" | "delete">();
+  const [isDeleting, setDeleting] = useState(false);
   const [job, setJob] = useParam("job");
-  const close = (): void => setDialog(undefined);
   const verb = cadence?.enabled ? "disable" : "enable";
   const actions: Action[] = cadence === undefined ? [] : [
     {
@@ -73,12 +71,16 @@ export function ScheduleScreen({ params: [id = ""] }: { params: readonly string[
       disabled: toggle.busy || denial(`cadence.${verb}`),
       run: () => toggle.send((client) => client.send("POST", `${route}/${verb}`)),
     },
-    { label: "Edit", disabled: denial("cadence.update"), run: () => setDialog("edit") },
+    {
+      label: "Edit",
+      disabled: denial("cadence.update"),
+      run: () => navigate(path`/schedules/${id}/edit`),
+    },
     {
       label: "Delete",
       kind: "danger",
       disabled: denial("cadence.delete"),
-      run: () => setDialog("delete"),
+      run: () => setDeleting(true),
     },
   ];
   return (
@@ -99,6 +101,13 @@ export function ScheduleScreen({ params: [id = ""] }: { params: readonly string[
           <Text lines value={cadence.last_error} />
         </Notice>
       )}
+      {cadence && cadence.removed_targets.length > 0 && (
+        <Notice tone="changing" title="Some targets no longer exist">
+          {`Jobs skip ${
+            formatList(cadence.removed_targets)
+          }. Edit the schedule to change its targets.`}
+        </Notice>
+      )}
       <Fetched of={remote} what="this schedule">
         {(cadence) => (
           <Columns aside={<Settings cadence={cadence} />}>
@@ -110,27 +119,39 @@ export function ScheduleScreen({ params: [id = ""] }: { params: readonly string[
                 idOf={(row) => row.voyage_id}
                 onOpen={(row) => setJob(row.voyage_id)}
                 pageSize={12}
-                empty={<p className="muted">No job has started yet.</p>}
+                empty={<p className="muted">{describeNoJobs(cadence)}</p>}
               />
             </Card>
           </Columns>
         )}
       </Fetched>
-      {dialog === "edit" && cadence && (
-        <EditDialog route={route} cadence={cadence} onClose={close} />
-      )}
-      {dialog === "delete" && (
+      {isDeleting && (
         <RequestDialog
           title={`Delete ${cadence?.name}?`}
           submit="Delete"
           isDestructive
           request={(client) => client.send("DELETE", route).then(() => navigate("/schedules"))}
-          onClose={close}
+          onClose={() => setDeleting(false)}
         >
           <p>No more jobs start. A job that is running continues, and past runs are kept.</p>
         </RequestDialog>
       )}
     </Page>
+  );
+}
+
+function describeNoJobs({ last_status, last_run_at }: Cadence): string {
+  if (last_status) return "The jobs have targets that your permissions do not cover.";
+  return last_run_at ? "The earlier jobs have been cleaned up." : "No job has started yet.";
+}
+
+function Input({ cadence: { command, input } }: { cadence: Cadence }) {
+  if (command) return <Code label="Command" text={command} />;
+  if (input) return <Values value={input} label="Input" none="No input is given." />;
+  return (
+    <p className="muted">
+      It is not shown: it may have secrets, or your permissions do not cover all targets.
+    </p>
   );
 }
 
@@ -150,10 +171,8 @@ function Settings({ cadence }: { cadence: Cadence }) {
           ]}
         />
       </Card>
-      <Card title="Input">
-        {cadence.input
-          ? <Values value={cadence.input} label="Input" none="No input is given." />
-          : <p className="muted">It may have secrets, so it is not shown.</p>}
+      <Card title={cadence.kind === "command" ? "Command" : "Input"}>
+        <Input cadence={cadence} />
       </Card>
     </>
   );

@@ -4,7 +4,7 @@
 
 import { type ReactNode, useState } from "react";
 import { NumberField, Select, TextField } from "../../core/parts/form.tsx";
-import type { Timing } from "../api/replies.ts";
+import type { JsonObject, Timing } from "../api/replies.ts";
 import { splitInterval, UNITS } from "./describe.ts";
 
 export const OVERLAP: Readonly<Record<string, string>> = {
@@ -17,7 +17,7 @@ export const OVERLAP: Readonly<Record<string, string>> = {
 export function useTiming(
   before: Timing | undefined,
   errorAt?: (field: string) => string | undefined,
-): { fields: ReactNode; value: object } {
+): { fields: ReactNode; value: JsonObject } {
   const [amount, unit] = splitInterval(before?.interval_seconds ?? UNITS.hour);
   const [form, setForm] = useState({
     name: before?.name ?? "",
