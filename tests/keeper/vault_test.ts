@@ -9,7 +9,7 @@ import { openTokens } from "../../soulstack/keeper/access/tokens.ts";
 import { checkKeeper } from "../../soulstack/keeper/check.ts";
 import { parseKeeperConfig } from "../../soulstack/keeper/config/config.ts";
 import { openVault } from "../../soulstack/keeper/vault/vault.ts";
-import { addHost, dumpRows, serviceFiles, succeeds, until } from "./agents.ts";
+import { addHost, dumpRows, ended, serviceFiles, succeeds, until } from "./agents.ts";
 import { type Stack, stackTest } from "./harness.ts";
 import { byRest, type Reply } from "./operator.ts";
 import { startRealVault } from "./real_vault.ts";
@@ -137,6 +137,49 @@ stackTest("Vault", async (stack, t) => {
         await assert.rejects(run({ word: "vault:secret/services/app#word" }), /cannot refer to/);
         await assert.rejects(run({ word: "vault:secret/services/db/db/no#word" }), /no secret/);
         assert.doesNotMatch(await dumpRows(stack), /MARKED/);
+      });
+
+      await t.step("a run reads and writes only what the policy allows, and says so", async () => {
+        const { fleet, url } = await stack.startKeeper("c", overrides);
+        const tokens = await openTokens(fleet.config, fleet.vault);
+        const [ask, name] = [byRest(url, (await tokens.issue("admin")).jwt), "team"];
+        const params = { path: `${folder}/team`, content: "${ vault('secret/team/db#word') }" };
+        const generate = (path: string) => ({
+          tasks: [{
+            on: "keeper",
+            module: "core.vault.kv-present",
+            params: { targets: [{ path }] },
+          }],
+        });
+        const run = async (scenario: string) =>
+          await ended(stack, (await ask("incarnation.run", { name, scenario })).apply_id);
+        const allow = (rules: string) =>
+          sh(`{ cat keeper.hcl; echo '${rules}'; } | vault policy write keeper -`);
+        await sh("vault policy read keeper >keeper.hcl; vault kv put secret/team/db word=MARKED-3");
+        await stack.register(
+          name,
+          serviceFiles({
+            converge: { tasks: [{ module: "core.file.present", params }] },
+            own: generate("secret/services/team/team"),
+            foreign: generate("secret/team/db"),
+          }, { name, vault_scope: ["secret/team/*", "secret/services/team/*"] }),
+        );
+        await ask("incarnation.create", { name, service: name, covens: ["web"] });
+        const denied = /secret\/(data\/)?team\/db.*permission denied/s;
+        await assert.rejects(run("converge"), denied);
+        assert.equal((await ask("incarnation.get", { name })).status, "ready");
+        assert.equal((await run("own")).status, "success");
+        assert.ok(await sh("vault kv get -field=password secret/services/team/team"));
+
+        await allow('path "secret/data/team/*" { capabilities = ["read"] }');
+        assert.equal((await run("converge")).status, "success");
+        assert.equal(Deno.readTextFileSync(params.path), "MARKED-3");
+        assert.match((await run("foreign")).error, denied);
+        await sh("! vault kv get -field=password secret/team/db");
+
+        await allow("");
+        await assert.rejects(ask("incarnation.check-drift", { name }), denied);
+        assert.doesNotMatch(await dumpRows(stack) + stack.logs.join(), /MARKED/);
       });
 
       await t.step(
