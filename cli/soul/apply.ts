@@ -110,9 +110,7 @@ export async function apply(
     drive(run, { reach: hosts.reach, sources }, journal, progress, signal),
   );
   if (end.kind === "commit") {
-    const isLimited = targets.some(({ settings }) => settings === undefined) ||
-      parseTags(options.tags, options.skipTags) !== undefined;
-    saveState(run.plan, end, { stored: storedState, isLimited, file: options.state }, progress);
+    saveState(run.plan, end, { stored: storedState, targets }, options, progress);
   }
   return conclude(end, options, progress);
 }

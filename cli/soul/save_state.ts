@@ -5,15 +5,16 @@
 import { listedNames } from "../../lib/base/words.ts";
 import type { Plan } from "../../soulstack/destiny/plan/plan.ts";
 import type { RunAction } from "../../soulstack/destiny/plan/run.ts";
+import { parseTags } from "../../soulstack/destiny/plan/tags.ts";
+import type { ApplyOptions } from "./local_order.ts";
 import type { Progress } from "./progress.ts";
 import { inputAfter, keepsInput, NO_INPUT, type StoredState, writeState } from "./state_file.ts";
+import type { Target } from "./targets.ts";
 
-interface Destination {
-  readonly file: string | undefined;
+interface Start {
   /** Absent until a run has created the incarnation. */
   readonly stored: StoredState | undefined;
-  /** Whether `--limit` or tags have left out hosts or tasks. */
-  readonly isLimited: boolean;
+  readonly targets: readonly Target[];
 }
 
 /**
@@ -23,7 +24,8 @@ interface Destination {
 export function saveState(
   { what, isDry, members, sids }: Plan,
   { state: value, references = [] }: RunAction & { kind: "commit" },
-  { file, stored, isLimited }: Destination,
+  { stored, targets }: Start,
+  { state: file, tags, skipTags }: ApplyOptions,
   progress: Progress,
 ): void {
   if (!("scenario" in what)) return;
@@ -41,6 +43,7 @@ export function saveState(
     write({ state: { value, references }, skippedHosts }, file);
   } else {
     progress.note("The state is not changed, because the run left out tasks or hosts");
+    const isLimited = parseTags(tags, skipTags) || targets.some(({ settings }) => !settings);
     if (stored && keepsInput(what) && !isLimited) {
       skippedHosts = [...new Set(members.map(({ sid }) => sid)).difference(new Set(sids))];
       write({ state: stored.state, skippedHosts }, file);

@@ -64,7 +64,7 @@ function ScheduleForm({ before }: { before?: Cadence }) {
   const [denial, submission] = [useDenial(), useSubmission()];
   const timing = useTiming(before, submission.errorAt);
   const [form, setForm] = useState(choicesOf(before));
-  const bind = (key: Exclude<keyof Choices, "isDry">) => ({
+  const bind: Bind = (key) => ({
     value: form[key],
     error: submission.errorAt(key),
     onChange: (value: string) => setForm({ ...form, [key]: value }),
@@ -77,7 +77,6 @@ function ScheduleForm({ before }: { before?: Cadence }) {
   const keepsAction = before !== undefined && actionNameOf(chosen) === opened.action;
   const stored = before?.command === undefined ? before?.input : { cmd: before.command };
   const input = useInput(actionNameOf(chosen), contract, keepsAction ? { current: stored } : {});
-  const noun = targetsHosts(kind) ? "hosts" : "incarnations";
   const save = (): void =>
     submission.send(async (client) => {
       const { cadence_id } = before
@@ -95,8 +94,8 @@ function ScheduleForm({ before }: { before?: Cadence }) {
       navigate(path`/schedules/${cadence_id}`);
     });
   // Without its fields, the request would lack what was typed into them.
-  const lacksFields = !contract && kind !== "drift" &&
-    (!keepsAction || input.drafts.has(opened.action));
+  const lacksFields = !contract &&
+    (input.drafts.has(actionNameOf(chosen)) || kind === "scenario" && !keepsAction);
   const hasTarget = !targetsHosts(kind) || parseList(`${form.names} ${form.covens}`) ||
     before?.target.all;
   const disabled = submission.busy || denial(before ? "cadence.update" : "cadence.create") ||
@@ -161,31 +160,41 @@ function ScheduleForm({ before }: { before?: Cadence }) {
             />
           )}
         </Card>
-        <Card title="Targets" summary={`Each job selects the ${noun} that meet all conditions`}>
-          <div className="pair">
-            <TextField
-              {...bind("names")}
-              label={`Only these ${noun}`}
-              hint="Names, separated by commas"
-            />
-            <TextField {...bind("covens")} label="Only with these covens" />
-            <TextField
-              {...bind("batch")}
-              label="Batch size"
-              hint="Targets at a time, such as 5 or 25%"
-            />
-            <TextField
-              {...bind("max_failures")}
-              label="Maximum failures"
-              hint="No more targets start after this many failed"
-            />
-          </div>
-        </Card>
+        <Targets noun={targetsHosts(kind) ? "hosts" : "incarnations"} bind={bind} />
       </Columns>
       <Refusal
         what={before ? "save the schedule" : "create the schedule"}
         error={submission.error}
       />
     </Form>
+  );
+}
+
+type Bind = (
+  key: Exclude<keyof Choices, "isDry">,
+) => { value: string; error: string | undefined; onChange(value: string): void };
+
+function Targets({ noun, bind }: { noun: string; bind: Bind }) {
+  return (
+    <Card title="Targets" summary={`Each job selects the ${noun} that meet all conditions`}>
+      <div className="pair">
+        <TextField
+          {...bind("names")}
+          label={`Only these ${noun}`}
+          hint="Names, separated by commas"
+        />
+        <TextField {...bind("covens")} label="Only with these covens" />
+        <TextField
+          {...bind("batch")}
+          label="Batch size"
+          hint="Targets at a time, such as 5 or 25%"
+        />
+        <TextField
+          {...bind("max_failures")}
+          label="Maximum failures"
+          hint="No more targets start after this many failed"
+        />
+      </div>
+    </Card>
   );
 }
