@@ -104,7 +104,7 @@ export async function serveHttps({ directory }: TestRepository): Promise<HttpsGi
   const http = Deno.serve(listen, async (request) => {
     const body = await request.bytes();
     if (request.headers.get("authorization") !== `Basic ${btoa(`git:${GIT_PASSWORD}`)}`) {
-      return new Response(null, { status: 401 });
+      return new Response(null, { status: 401, headers: { "www-authenticate": "Basic" } });
     }
     return await server.intercept?.(request) ?? await runBackend(dirname(directory), request, body);
   });

@@ -65,10 +65,10 @@ export async function apply(
   using _lock = options.state === undefined || isDry ? undefined : lockState(options.state);
   let [run, hosts, signal, journal]: [Run?, Connected?, AbortSignal?, JournalFile?] = [];
   let sources: Files;
-  let storedState: StoredState | undefined;
+  let before: StoredState | undefined;
   try {
     const { files, stored, ...spec } = readRunSpec(path, scenario, options, progress);
-    [sources, storedState] = [files, stored];
+    [sources, before] = [files, stored];
     const { what } = spec;
     const order = {
       ...spec,
@@ -109,9 +109,7 @@ export async function apply(
     progress,
     drive(run, { reach: hosts.reach, sources }, journal, progress, signal),
   );
-  if (end.kind === "commit") {
-    saveState(run.plan, end, { stored: storedState, targets }, options, progress);
-  }
+  if (end.kind === "commit") saveState(run.plan, end, { before, targets }, options, progress);
   return conclude(end, options, progress);
 }
 

@@ -13,7 +13,7 @@ import type { Target } from "./targets.ts";
 
 interface Start {
   /** Absent until a run has created the incarnation. */
-  readonly stored: StoredState | undefined;
+  readonly before: StoredState | undefined;
   readonly targets: readonly Target[];
 }
 
@@ -24,7 +24,7 @@ interface Start {
 export function saveState(
   { what, isDry, members, sids }: Plan,
   { state: value, references = [] }: RunAction & { kind: "commit" },
-  { stored, targets }: Start,
+  { before: stored, targets }: Start,
   { state: file, tags, skipTags }: ApplyOptions,
   progress: Progress,
 ): void {

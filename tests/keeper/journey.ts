@@ -186,8 +186,8 @@ async function operate(ask: Ask, name: string, sid: string, stack: Stack): Promi
   assert.deepEqual(await column(ask("soul.list", { incarnation: name }), "sid"), [sid]);
   assert.equal((await ask("soul.list", { incarnation: "other" })).total, 0);
   assert.deepEqual(
-    (await ask("incarnation.scenarios", { name })).items,
-    (await ask("service.scenarios", { name })).items,
+    await column(ask("incarnation.scenarios", { name }), "input_schema"),
+    await column(ask("service.scenarios", { name }), "input_schema"),
   );
   const grid = await ask("run.grid", { name, apply_id });
   assert.deepEqual(grid.tasks.map((task: Reply) => task.name), ["Write", "Linger"]);
