@@ -320,7 +320,7 @@ Deno.test({
       const omnictl = clientOf(binary, lab, home);
       await test.step("get -w shows a cluster", () => watches(binary, lab, home));
       await lab.waitFor('cluster "lab" is running', 120_000);
-      await test.step("get shows every type", () => getsEveryType(omnictl));
+      if (WITH_FULL_TIER) await test.step("get shows every type", () => getsEveryType(omnictl));
       await test.step("apply, edit and delete change a resource", () =>
         appliesEditsAndDeletes(omnictl, home));
       await test.step(

@@ -127,7 +127,7 @@ Deno.test("three control planes and two workers become a cluster and are reset",
   deepStrictEqual(machines.map((machine) => machine.calls.get("Reset")), [1, 1, 1, 1, 1]);
 });
 
-Deno.test("a server that was killed resumes its work after a restart", async () => {
+fullTest("a server that was killed resumes its work after a restart", async () => {
   await using server = await startServerProcess();
   await using machine = startTestMachine(server);
   const { state } = server;

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Sends risky changes to a running cluster through `ctl`, git, a secret and the plain state API.
 

@@ -171,7 +171,7 @@ stackTest("an applied check changes what it showed, and no secret appears", asyn
   await admin("role.create", { name: "ops", permissions: ["incarnation.*"] });
   const { jwt } = await admin("operator.create", { aid: "colleague", roles: ["ops"] });
   const operators = [withoutLeaks(admin), withoutLeaks(await byMcp(stack, url, jwt))] as const;
-  for (const seed of seeds(2, 4)) {
+  for (const seed of seeds(1, 4)) {
     await t.step(`BATUTA_SEED=${seed}`, async () => {
       const trace: string[] = [];
       await play(stack, operators, seed, trace).catch((cause) => {

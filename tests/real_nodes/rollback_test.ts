@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 import { canRunRealNodes } from "../support/lab_server.ts";
 import { startRealCluster } from "./cluster.ts";

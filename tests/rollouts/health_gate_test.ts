@@ -10,6 +10,7 @@ import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts
 import { ANNOTATION_NOT_READY_REASON } from "../../resources/labels.ts";
 import { within } from "../support/server_process.ts";
 import { DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
+import { WITH_FULL_TIER } from "../support/full_tier.ts";
 
 const BAD_FLAG = "no-such-flag";
 const BAD_API_SERVER = `cluster: {apiServer: {extraArgs: {${BAD_FLAG}: x}}}\n`;
@@ -59,6 +60,8 @@ Deno.test("a bad patch stops at one machine of each set, with discovery off", as
     await site.settled(() => all.every(isHealthy) && all.every(has("unrelated")));
     deepStrictEqual([ofPlanes.reached.size, ofWorkers.reached.size], [1, 1]);
   });
+
+  if (!WITH_FULL_TIER) return;
 
   await t.step("an audit policy that Talos accepts but cannot render", async () => {
     using spread = watchSpread(planes);

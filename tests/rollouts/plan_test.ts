@@ -122,7 +122,7 @@ Deno.test(`the machines that a plan changes, reboots or wipes are exactly those 
     .sort((a, b) => a.rank - b.rank)
     // Upgrades take long, so only a full run has all inputs.
     .filter(({ input: [name] }) => caseCount(0, 1) === 1 || !name.endsWith(" version"))
-    .slice(0, caseCount(6, Infinity));
+    .slice(0, caseCount(3, Infinity));
   for (const [serial, { input: [name, draw] }] of order.entries()) {
     const isPassed = await t.step(name, async () => {
       const watches = site.machines.map(watch);

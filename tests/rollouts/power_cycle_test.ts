@@ -6,7 +6,7 @@ import { fullTest } from "../support/full_tier.ts";
 import { simulateBadPatch, simulateSecondMistake } from "../simulation/rollouts/power_cycle.ts";
 
 Deno.test("after any finished rollout, the cluster survives a power cycle of all machines", () =>
-  simulateSeeds("power-cycle", 4));
+  simulateSeeds("power-cycle", 1, 5));
 
 fullTest(
   "a bad change reaches one more canary after a restore, and none after a second bad change",

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Rolls out a change that needs reboots to a whole cluster, and kills the server midway.
 

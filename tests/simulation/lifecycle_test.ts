@@ -70,13 +70,13 @@ Deno.test("the last API server stays until another is ready, despite failed call
 });
 
 Deno.test("importing and detaching a cluster changes no machine, whenever the server is killed", () =>
-  simulateSeeds("adoption", 2));
+  simulateSeeds("adoption", 1, 3));
 
 Deno.test("machines leave and etcd keeps its quorum, under random faults", () =>
   simulateSeeds("departures", 1));
 
 Deno.test("statuses match the machines under random faults and server restarts", () =>
-  simulateSeeds("statuses", 2));
+  simulateSeeds("statuses", 1, 3));
 
 Deno.test("etcd is restored with the expected data although the server crashes at any step", () =>
   simulateSeeds("restore", 2));

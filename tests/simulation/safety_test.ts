@@ -7,13 +7,14 @@ import { carryOut } from "./safety/remedies.ts";
 import { simulateSafety } from "./safety/safety.ts";
 import { Site } from "./safety/site.ts";
 import { simulateSeeds } from "./simulate.ts";
+import { fullTest } from "../support/full_tier.ts";
 
-Deno.test("simulateSafety() repeats a run exactly by its seed", async () => {
+fullTest("simulateSafety() repeats a run exactly by its seed", async () => {
   deepStrictEqual(await simulateSafety(1), await simulateSafety(1));
 });
 
 Deno.test("no operation endangers data or the quorum, and each ends once the faults stop", () =>
-  simulateSeeds("safety", 15));
+  simulateSeeds("safety", 4, 20));
 
 Deno.test("the user repairs a failing Job before a retry only if the rollback names a health check", async () => {
   await using site = new Site(1);

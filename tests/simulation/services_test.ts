@@ -10,4 +10,4 @@ Deno.test("simulateServices() repeats a run exactly by its seed", async () => {
 });
 
 Deno.test("a green run leaves no work undone, and a repeated rolling update stays within serial", () =>
-  simulateSeeds("services", 40));
+  simulateSeeds("services", 10, 60));

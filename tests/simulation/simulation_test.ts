@@ -14,7 +14,7 @@ Deno.test("simulate() repeats a run exactly by its seed", async () => {
 });
 
 Deno.test("the engine converges after any sequence of changes, faults and crashes", () =>
-  simulateSeeds("engine", 14));
+  simulateSeeds("engine", 6, 20));
 
 Deno.test("simulateRollout() repeats a run exactly by its seed", async () => {
   const first = await simulateRollout(4711, 60);
@@ -22,4 +22,4 @@ Deno.test("simulateRollout() repeats a run exactly by its seed", async () => {
 });
 
 Deno.test("no two machines of a set are down at once, whenever the server is killed", () =>
-  simulateSeeds("rollout", 2));
+  simulateSeeds("rollout", 1, 2));

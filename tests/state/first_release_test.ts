@@ -17,6 +17,7 @@ import {
 } from "../support/stored_state.ts";
 import { FIRST_RELEASE, LATEST_RELEASE, programOf, releaseTest, run } from "./release.ts";
 import { recordState } from "./released_lab.ts";
+import { repetitions } from "../support/full_tier.ts";
 
 async function goForthAndBack(source: string, stored: StoredState): Promise<void> {
   const folder = fileURLToPath(stored.folder);
@@ -37,7 +38,7 @@ async function goForthAndBack(source: string, stored: StoredState): Promise<void
   match(await run(source, ...programOf(source), ...lab), /machines/);
 }
 
-for (const release of [FIRST_RELEASE, LATEST_RELEASE]) {
+for (const release of repetitions([LATEST_RELEASE, FIRST_RELEASE])) {
   await releaseTest(release, async (source, t) => {
     const stored = await recordState(release, source, "sqlite");
     await t.step("opens without loss", () => checkOpensWithoutLoss(stored));

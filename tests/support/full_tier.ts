@@ -14,3 +14,8 @@ export const WITH_FULL_TIER: boolean = Deno.env.get("BATUTA_WITHOUT_FULL_TIER") 
 export const fullTest: (name: string, fn: Deno.TestDefinition["fn"]) => void = WITH_FULL_TIER
   ? Deno.test
   : () => {};
+
+/** Cases of one kind: all of them in the tier `full`, and otherwise only the first. */
+export function repetitions<Case>(cases: readonly Case[]): readonly Case[] {
+  return WITH_FULL_TIER ? cases : cases.slice(0, 1);
+}

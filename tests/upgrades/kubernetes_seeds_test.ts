@@ -5,7 +5,7 @@ import { simulateSeeds } from "../simulation/simulate.ts";
 import { simulateJoinDuringRevert } from "../simulation/rollouts/kubernetes_seeds.ts";
 
 Deno.test("Kubernetes upgrades respect the version skew and finish under random faults", () =>
-  simulateSeeds("kubernetes", 3));
+  simulateSeeds("kubernetes", 1, 4));
 
 Deno.test("a control plane that joins during a revert to another patch keeps the skew", async () => {
   deepStrictEqual((await simulateJoinDuringRevert()).problems, []);

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Tests Kubernetes upgrades, failures and reverts on emulated machines, with a server kill.
 

@@ -9,7 +9,7 @@ import {
 } from "../simulation/rollouts/talos_seeds.ts";
 
 Deno.test("upgrades end and no set has too many machines down, whenever the server is killed", () =>
-  simulateSeeds("upgrade", 2));
+  simulateSeeds("upgrade", 1, 3));
 
 Deno.test("a version that broke a control plane reaches no other when it is requested again", async () => {
   deepStrictEqual((await simulateRepeatedUpgrade(110495883)).problems, []);

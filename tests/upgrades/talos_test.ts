@@ -31,7 +31,7 @@ import {
   startUpgradeSite,
   untilStatus,
 } from "../support/talos_site.ts";
-import { WITH_FULL_TIER } from "../support/full_tier.ts";
+import { fullTest, WITH_FULL_TIER } from "../support/full_tier.ts";
 import { unprotect } from "../support/unprotect.ts";
 
 const IN_CLUSTER = { [LABEL_CLUSTER]: CLUSTER };
@@ -42,58 +42,67 @@ function versionsOf({ machines }: Site): string[] {
   return machines.map((machine) => machine.view().version);
 }
 
-Deno.test("a cluster is upgraded in order, after its health check, across a server kill", async () => {
-  await using cleanup = new AsyncDisposableStack();
-  const site = await startUpgradeSite(cleanup, 4);
-  const { server, state, machines } = site;
-  const { etcd, nodes, pods } = await bringUp(site, 3);
-  const leader = machines.find(({ disk: { etcdMemberId: id } }) =>
-    id !== undefined && etcd.status(id).leader === id
-  );
-  const configs = machines.map(({ config }) => config);
-  const closed = machines[1]?.view().hostname ?? "";
-  nodes.edit(closed, { unschedulable: true });
-  const order = new Set<EmulatedMachine>();
-  let mostAway = 0;
-  for (const machine of machines) {
-    machine.quirks.keepsFallback = true;
-    cleanup.defer(machine.onChange(() => {
-      const away = machines.filter((each) => each.view().stage !== "running");
-      mostAway = Math.max(mostAway, away.length);
-      for (const each of away) order.add(each);
-    }));
-  }
-  pods.deploy({ namespace: "cni", name: "operator", replicas: 1, toleratesCordon: true });
-  pods.jobs.failure = "ceph is degraded";
-  await createResource(state, KubernetesHealthCheck, "ceph", {
-    job: JOB,
-    interval: { seconds: 5n },
-  }, IN_CLUSTER);
-  await setVersion(site, "1.13.9");
-  await untilStatus(site, /^Upgrading 1.12.11: health check "ceph" fails: ceph is degraded/);
-  strictEqual(order.size, 0);
-  strictEqual(await isReady(state), false);
-  pods.jobs.failure = undefined;
-  await within(DEADLINE_MS, "a machine leaves", () => order.size > 0);
-  await server.end("SIGKILL");
-  await server.start();
-  await untilStatus(site, /^Done 1.13.9/);
-  strictEqual(mostAway, 1);
-  deepStrictEqual([...order].slice(2).map(({ uuid }) => uuid), [leader?.uuid, machines[3]?.uuid]);
-  ok(pods.jobs.passed >= machines.length);
-  for (const [index, { installation, meta, config }] of machines.entries()) {
-    deepStrictEqual([installation?.version, installation?.other?.version, meta.has(META_UPGRADE)], [
-      "v1.13.9",
-      "v1.12.11",
-      false,
-    ]);
-    ok(config === configs[index], "the configuration is as before");
-  }
-  deepStrictEqual(nodes.list().filter((node) => node.unschedulable).map(({ spec }) => spec.name), [
-    closed,
-  ]);
-  await within(DEADLINE_MS, "the cluster is ready", () => isReady(state));
-});
+fullTest(
+  "a cluster is upgraded in order, after its health check, across a server kill",
+  async () => {
+    await using cleanup = new AsyncDisposableStack();
+    const site = await startUpgradeSite(cleanup, 4);
+    const { server, state, machines } = site;
+    const { etcd, nodes, pods } = await bringUp(site, 3);
+    const leader = machines.find(({ disk: { etcdMemberId: id } }) =>
+      id !== undefined && etcd.status(id).leader === id
+    );
+    const configs = machines.map(({ config }) => config);
+    const closed = machines[1]?.view().hostname ?? "";
+    nodes.edit(closed, { unschedulable: true });
+    const order = new Set<EmulatedMachine>();
+    let mostAway = 0;
+    for (const machine of machines) {
+      machine.quirks.keepsFallback = true;
+      cleanup.defer(machine.onChange(() => {
+        const away = machines.filter((each) => each.view().stage !== "running");
+        mostAway = Math.max(mostAway, away.length);
+        for (const each of away) order.add(each);
+      }));
+    }
+    pods.deploy({ namespace: "cni", name: "operator", replicas: 1, toleratesCordon: true });
+    pods.jobs.failure = "ceph is degraded";
+    await createResource(state, KubernetesHealthCheck, "ceph", {
+      job: JOB,
+      interval: { seconds: 5n },
+    }, IN_CLUSTER);
+    await setVersion(site, "1.13.9");
+    await untilStatus(site, /^Upgrading 1.12.11: health check "ceph" fails: ceph is degraded/);
+    strictEqual(order.size, 0);
+    strictEqual(await isReady(state), false);
+    pods.jobs.failure = undefined;
+    await within(DEADLINE_MS, "a machine leaves", () => order.size > 0);
+    await server.end("SIGKILL");
+    await server.start();
+    await untilStatus(site, /^Done 1.13.9/);
+    strictEqual(mostAway, 1);
+    deepStrictEqual([...order].slice(2).map(({ uuid }) => uuid), [leader?.uuid, machines[3]?.uuid]);
+    ok(pods.jobs.passed >= machines.length);
+    for (const [index, { installation, meta, config }] of machines.entries()) {
+      deepStrictEqual(
+        [installation?.version, installation?.other?.version, meta.has(META_UPGRADE)],
+        [
+          "v1.13.9",
+          "v1.12.11",
+          false,
+        ],
+      );
+      ok(config === configs[index], "the configuration is as before");
+    }
+    deepStrictEqual(
+      nodes.list().filter((node) => node.unschedulable).map(({ spec }) => spec.name),
+      [
+        closed,
+      ],
+    );
+    await within(DEADLINE_MS, "the cluster is ready", () => isReady(state));
+  },
+);
 
 interface Pair extends Site {
   readonly cluster: ClusterWorld;

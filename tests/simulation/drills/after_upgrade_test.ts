@@ -7,7 +7,7 @@ import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { Rollout } from "../../../resources/rollout/rollout.ts";
 import { MINUTE_MS } from "../world/site.ts";
 import { CLUSTER } from "../world/world.ts";
-import { drill } from "./drill.ts";
+import { drill, fullDrill } from "./drill.ts";
 import type { Fixture } from "../world/fixture.ts";
 
 const SMALL = { controlPlanes: 1, workers: 1, spares: 0, maxSteps: 1 };
@@ -85,7 +85,7 @@ drill(
   SMALL,
 );
 
-drill("a health check fails after a Kubernetes upgrade, which stays", async (fixture) => {
+fullDrill("a health check fails after a Kubernetes upgrade, which stays", async (fixture) => {
   let status = 200;
   await addCheck(fixture, () => status);
   const output = await failAfter(fixture, "--kubernetes 1.35.1", () => status = 503);

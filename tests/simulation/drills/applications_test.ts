@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // Drills in which an application stops a rollout. Its replicas must answer throughout.
 
-import { drill } from "./drill.ts";
+import { drill, fullDrill } from "./drill.ts";
 
 drill("application: a patch cuts it off from its database", async (fixture) => {
   const { workloads, listDown } = await fixture.deployApplications();
@@ -11,14 +11,14 @@ drill("application: a patch cuts it off from its database", async (fixture) => {
   fixture.requireInTheEnd("the applications answer", () => listDown().length === 0);
 }, { controlPlanes: 1 });
 
-drill("application: a Talos upgrade breaks it", async (fixture) => {
+fullDrill("application: a Talos upgrade breaks it", async (fixture) => {
   const { workloads, listDown } = await fixture.deployApplications();
   workloads.isRefused = (app, { version }) => app === "web" && version === "1.13.10";
   await fixture.ctl("cluster upgrade one --talos 1.13.10 --no-wait");
   fixture.requireInTheEnd("the applications answer", () => listDown().length === 0);
 }, { controlPlanes: 1 });
 
-drill("application: a Kubernetes upgrade breaks it", async (fixture) => {
+fullDrill("application: a Kubernetes upgrade breaks it", async (fixture) => {
   const { workloads, listDown } = await fixture.deployApplications();
   workloads.isRefused = (app, { config }) =>
     app === "web" && config?.images.kubelet?.endsWith("1.35.1") === true;

@@ -9,7 +9,8 @@ import { MachineVarUsage } from "../../../resources/machine/machine_problems.ts"
 import { NO_TIME } from "../world/config_effects.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { Disks } from "../world/disks.ts";
-import { drill } from "./drill.ts";
+import { drill, fullDrill } from "./drill.ts";
+import { repetitions } from "../../support/full_tier.ts";
 
 const ONE_STEP = { controlPlanes: 1, workers: 2, maxSteps: 1 };
 
@@ -42,7 +43,7 @@ drill("the workers reach the server, but no control plane", (fixture) => {
   isolate(fixture, "worker-1", "worker-2");
 }, ONE_STEP);
 
-for (const set of ["workers", "control-planes"] as const) {
+for (const set of repetitions(["workers", "control-planes"] as const)) {
   drill(`a new machine of the ${set} reaches no control plane`, async (fixture) => {
     isolate(fixture, "spare-1");
     await fixture.ctl(`cluster scale one --add spare-1 --set ${set} --no-wait`);
@@ -67,9 +68,9 @@ drill("a worker boots without a time server", async (fixture) => {
 
 drill("talosctl upgrades a worker", (fixture) => upgradeByHand(fixture, "1.13.10"), ONE_STEP);
 
-drill("talosctl downgrades a worker", (fixture) => upgradeByHand(fixture, "1.12.11"), ONE_STEP);
+fullDrill("talosctl downgrades a worker", (fixture) => upgradeByHand(fixture, "1.12.11"), ONE_STEP);
 
-drill("talosctl upgrades a worker to a version that breaks its kubelet", async (fixture) => {
+fullDrill("talosctl upgrades a worker to a version that breaks its kubelet", async (fixture) => {
   upgradeByHand(fixture, "1.13.2");
   await fixture.wait(3);
   match(await fixture.ctl("explain one"), /^Action required: .* runs Talos 1.13.2, not/);

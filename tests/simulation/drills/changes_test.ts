@@ -2,8 +2,9 @@
 // Drills in which a change is bad, or is held.
 
 import { CRASHING, REFUSED, UNHEALTHY } from "../world/versions.ts";
-import { drill } from "./drill.ts";
+import { drill, fullDrill } from "./drill.ts";
 import type { Fixture } from "../world/fixture.ts";
+import { repetitions } from "../../support/full_tier.ts";
 
 const BAD_KUBELET = "machine: {kubelet: {extraArgs: {no-such-flag: x}}}";
 
@@ -14,7 +15,7 @@ async function patchUrgently(fixture: Fixture): Promise<void> {
 
 drill("bad patch: it was rolled back", (fixture) => fixture.patch("tuning", BAD_KUBELET));
 
-drill("bad patch: it breaks an API server", async (fixture) => {
+fullDrill("bad patch: it breaks an API server", async (fixture) => {
   await fixture.patch(
     "tuning",
     "cluster: {apiServer: {extraArgs: {no-such-flag: x}}}",
@@ -28,25 +29,25 @@ drill("bad patch: the cluster was paused while the canary failed", async (fixtur
   await fixture.ctl("rollout pause one");
 }, { inManual: "kubelet keeps exiting" });
 
-drill("bad patch: an urgent patch follows", async (fixture) => {
+fullDrill("bad patch: an urgent patch follows", async (fixture) => {
   await fixture.patch("tuning", BAD_KUBELET);
   await fixture.wait(3);
   await patchUrgently(fixture);
 });
 
-drill("bad patch: the server restarts, and another worker is off", async (fixture) => {
+fullDrill("bad patch: the server restarts, and another worker is off", async (fixture) => {
   await fixture.patch("tuning", BAD_KUBELET);
   const canary = await fixture.nextCall("configure");
   fixture.powerOff(canary === "worker-3" ? "worker-2" : "worker-3");
   await fixture.restartServer();
 });
 
-drill(
+fullDrill(
   "bad patch: it is staged for the fleet",
   (fixture) => fixture.ctl("fleet patch tuning --cluster one --file FILE --no-wait", BAD_KUBELET),
 );
 
-drill("a staged patch was paused and forgotten", async (fixture) => {
+fullDrill("a staged patch was paused and forgotten", async (fixture) => {
   await fixture.ctl(
     "fleet patch cve --name cve --cluster one --file FILE --no-wait",
     'machine: {sysctls: {a: "1"}}',
@@ -56,7 +57,7 @@ drill("a staged patch was paused and forgotten", async (fixture) => {
   fixture.requireInTheEnd("has the patch", ({ config }) => config?.settings.sysctl === 1);
 });
 
-drill("an urgent patch and an upgrade wait for a window", async (fixture) => {
+fullDrill("an urgent patch and an upgrade wait for a window", async (fixture) => {
   await fixture.ctl("cluster window create one --cron '0 2 * * 0' --for 4h");
   await fixture.ctl("cluster upgrade one --talos 1.13.10 --no-wait");
   await patchUrgently(fixture);
@@ -76,7 +77,12 @@ for (
   );
 }
 
-for (const [fault, version] of [["breaks the kubelet", "1.35.7"], ["has no images", "1.35.9"]]) {
+for (
+  const [fault, version] of repetitions([["breaks the kubelet", "1.35.7"], [
+    "has no images",
+    "1.35.9",
+  ]])
+) {
   drill(
     `bad Kubernetes version: it ${fault}`,
     (fixture) => fixture.ctl(`cluster upgrade one --kubernetes ${version} --no-wait`),

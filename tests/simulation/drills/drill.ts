@@ -11,6 +11,7 @@ import { readProtections } from "../world/losses.ts";
 import { expectInManual } from "./manual.ts";
 import { takeManualStep } from "../world/manual_steps.ts";
 import { type Fixture, type FixtureOptions, startFixture } from "../world/fixture.ts";
+import { WITH_FULL_TIER } from "../../support/full_tier.ts";
 
 /** The output of `explain -o json`. */
 interface Explanation {
@@ -56,6 +57,9 @@ export function drill(
     console.log(steps.map((step, at) => `${at + 1}. ${step}`).join("\n"));
   });
 }
+
+/** A drill of the tier `full`: a variant of an incident that the required run has. */
+export const fullDrill: typeof drill = WITH_FULL_TIER ? drill : () => {};
 
 /** Ends the incident, and returns the steps. Throws with the timeline if the advice fails. */
 export async function followAdvice(fixture: Fixture, maxSteps = MAX_STEPS): Promise<string[]> {

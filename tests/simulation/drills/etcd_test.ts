@@ -3,7 +3,7 @@
 
 import { doesNotMatch, match } from "node:assert/strict";
 import { startFixture } from "../world/fixture.ts";
-import { drill } from "./drill.ts";
+import { drill, fullDrill } from "./drill.ts";
 
 const MANUAL_DEFRAGMENTATION = { risks: { automaticDefragmentation: false } };
 
@@ -13,17 +13,17 @@ drill("lost quorum: two control planes are dead", (fixture) => fixture.kill("cp-
   inManual: "has lost its quorum",
 });
 
-drill("lost quorum: one control plane is off, and one is dead", (fixture) => {
+fullDrill("lost quorum: one control plane is off, and one is dead", (fixture) => {
   fixture.kill("cp-1");
   fixture.powerOff("cp-2");
 });
 
-drill(
+fullDrill(
   "lost quorum: all control planes are off",
   (fixture) => fixture.powerOff("cp-1", "cp-2", "cp-3"),
 );
 
-drill("lost quorum: during a Talos upgrade", async (fixture) => {
+fullDrill("lost quorum: during a Talos upgrade", async (fixture) => {
   await fixture.ctl("cluster upgrade one --talos 1.13.10 --no-wait");
   const rebooting = await fixture.nextCall("reboot", "cp");
   fixture.powerOff(rebooting, rebooting === "cp-1" ? "cp-2" : "cp-1");
@@ -35,29 +35,33 @@ drill("full etcd: nothing else is wrong", (fixture) => fixture.fillEtcd(), {
   inManual: "NOSPACE",
 });
 
-drill("full etcd: a disk is full too", (fixture) => fixture.fillEtcd("cp-2"));
+fullDrill("full etcd: a disk is full too", (fixture) => fixture.fillEtcd("cp-2"));
 
-drill("full etcd: a control plane is off", (fixture) => {
+fullDrill("full etcd: a control plane is off", (fixture) => {
   fixture.powerOff("cp-2");
   fixture.fillEtcd();
 }, MANUAL_DEFRAGMENTATION);
 
-drill("full etcd: a control plane is dead", (fixture) => {
+fullDrill("full etcd: a control plane is dead", (fixture) => {
   fixture.kill("cp-2");
   fixture.fillEtcd();
 });
 
-drill("full etcd: it waits for a removal, which waits for a health check Job", async (fixture) => {
-  await fixture.addHealthCheck("passing");
-  // An orphaned learner keeps the new control plane out of etcd until its removal has begun.
-  fixture.world.etcd.add("orphan", "10.0.1.1", true).isRunning = false;
-  await fixture.ctl("cluster scale one --add spare-1 --set control-planes --no-wait");
-  fixture.size.controlPlanes++;
-  await fixture.wait(2);
-  fixture.fillEtcd();
-  await fixture.remove("spare-1");
-  await fixture.wait(3);
-}, MANUAL_DEFRAGMENTATION);
+fullDrill(
+  "full etcd: it waits for a removal, which waits for a health check Job",
+  async (fixture) => {
+    await fixture.addHealthCheck("passing");
+    // An orphaned learner keeps the new control plane out of etcd until its removal has begun.
+    fixture.world.etcd.add("orphan", "10.0.1.1", true).isRunning = false;
+    await fixture.ctl("cluster scale one --add spare-1 --set control-planes --no-wait");
+    fixture.size.controlPlanes++;
+    await fixture.wait(2);
+    fixture.fillEtcd();
+    await fixture.remove("spare-1");
+    await fixture.wait(3);
+  },
+  MANUAL_DEFRAGMENTATION,
+);
 
 Deno.test("full etcd: a defragmentation that waits is not advised again", async () => {
   await using fixture = await startFixture({ workers: 1, spares: 0, ...MANUAL_DEFRAGMENTATION });

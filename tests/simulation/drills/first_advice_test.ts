@@ -7,7 +7,8 @@ import { type Fixture, startFixture } from "../world/fixture.ts";
 import { listFaults } from "../world/health.ts";
 import { readProtections } from "../world/losses.ts";
 import { takeManualStep } from "../world/manual_steps.ts";
-import { drill, type Staging } from "./drill.ts";
+import { drill, fullDrill, type Staging } from "./drill.ts";
+import { repetitions } from "../../support/full_tier.ts";
 
 const ONE_STEP = { maxSteps: 1 };
 
@@ -22,7 +23,7 @@ drill("a control plane reaches the server, but not its peers", (fixture) => {
   fixture.requireInTheEnd("is not rebooted", () => machine.boots === boots);
 }, ONE_STEP);
 
-drill("all control planes reach the server, but not each other", (fixture) => {
+fullDrill("all control planes reach the server, but not each other", (fixture) => {
   const { controlPlanes } = fixture.site;
   fixture.isolate("cp-1", "cp-2", "cp-3");
   fixture.repairs.set("restoreNetwork", () => {
@@ -48,7 +49,7 @@ drill("a clone of a worker is started", (fixture) => {
   fixture.requireInTheEnd("has no clone", ({ copiedUntilMs }) => copiedUntilMs === 0);
 }, ONE_STEP);
 
-drill("a kubelet crashes in a locked cluster", async (fixture) => {
+fullDrill("a kubelet crashes in a locked cluster", async (fixture) => {
   await fixture.ctl("cluster lock one");
   fixture.crashKubelet("cp-3");
 }, ONE_STEP);
@@ -69,7 +70,7 @@ drill("a patch crashes two kubelets an hour after its rollout", async (fixture) 
   doesNotMatch(output, /Replace/);
 }, ONE_STEP);
 
-drill("a reboot has not helped a kubelet that a patch crashes", async (fixture) => {
+fullDrill("a reboot has not helped a kubelet that a patch crashes", async (fixture) => {
   await crashLater(fixture, "worker-1");
   match(await fixture.ctl("explain one"), /Remedy 1: +Reboot worker-1/);
   await fixture.ctl("machine reboot worker-1 --force --no-wait");
@@ -88,7 +89,7 @@ const NO_SUSPECTS: Readonly<Record<string, Staging>> = {
   },
 };
 
-for (const [name, stage] of Object.entries(NO_SUSPECTS)) {
+for (const [name, stage] of repetitions(Object.entries(NO_SUSPECTS))) {
   Deno.test(`two kubelets crash ${name}: their log comes first`, async () => {
     await using fixture = await startFixture({});
     await stage(fixture);

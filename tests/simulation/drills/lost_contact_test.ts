@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // Drills in which the server hears nothing of a cluster.
 
-import { drill } from "./drill.ts";
+import { drill, fullDrill } from "./drill.ts";
 
 const ALL = ["cp-1", "cp-2", "cp-3", "worker-1", "worker-2", "worker-3"];
 
@@ -19,7 +19,7 @@ drill("a running cluster loses its way to the server", (fixture) => {
 
 drill("a whole cluster loses its power", (fixture) => fixture.powerOff(...ALL), { maxSteps: 1 });
 
-drill("a worker stays dead after a power cut", (fixture) => {
+fullDrill("a worker stays dead after a power cut", (fixture) => {
   fixture.powerOff(...ALL);
   fixture.kill("worker-2");
 });

@@ -2,17 +2,17 @@
 // Drills in which machines fail outside any operation.
 
 import { doesNotMatch, match } from "node:assert/strict";
-import { drill } from "./drill.ts";
+import { drill, fullDrill } from "./drill.ts";
 
 drill("a worker is off", (fixture) => fixture.powerOff("worker-2"));
 
 drill("a worker is dead", (fixture) => fixture.kill("worker-2"), { inManual: "Replace worker-2" });
 
-drill("a worker is dead, and no machine is free", (fixture) => fixture.kill("worker-2"), {
+fullDrill("a worker is dead, and no machine is free", (fixture) => fixture.kill("worker-2"), {
   spares: 0,
 });
 
-drill("a worker is dead, and no machine can be added", (fixture) => {
+fullDrill("a worker is dead, and no machine can be added", (fixture) => {
   fixture.impossible.add("addMachine");
   fixture.size.workers--;
   fixture.kill("worker-2");
@@ -20,7 +20,7 @@ drill("a worker is dead, and no machine can be added", (fixture) => {
 
 drill("a control plane is dead", (fixture) => fixture.kill("cp-1"));
 
-drill("a control plane has no network", (fixture) => fixture.unplug("cp-2"));
+fullDrill("a control plane has no network", (fixture) => fixture.unplug("cp-2"));
 
 drill("a kubelet keeps crashing", (fixture) => fixture.crashKubelet("worker-1"));
 
@@ -33,12 +33,12 @@ drill("a locked worker is dead", async (fixture) => {
   fixture.kill("worker-2");
 });
 
-drill("a worker dies in a paused cluster", async (fixture) => {
+fullDrill("a worker dies in a paused cluster", async (fixture) => {
   await fixture.ctl("rollout pause one");
   fixture.kill("worker-2");
 });
 
-drill("a control plane and a worker are dead", (fixture) => fixture.kill("cp-3", "worker-1"));
+fullDrill("a control plane and a worker are dead", (fixture) => fixture.kill("cp-3", "worker-1"));
 
 drill("a canary whose patch was rolled back is out of service, and not lost", async (fixture) => {
   await fixture.patch("bad", "machine: {kubelet: {extraArgs: {no-such-flag: x}}}", "--set workers");

@@ -3,17 +3,20 @@
 
 import { doesNotMatch } from "node:assert/strict";
 import { OPERATIONS } from "../rollouts/operations.ts";
-import { drill } from "./drill.ts";
+import { drill, fullDrill } from "./drill.ts";
 import type { Fixture } from "../world/fixture.ts";
+import { repetitions } from "../../support/full_tier.ts";
 
-for (const [name, { start, action }] of Object.entries(OPERATIONS)) {
+for (const [name, { start, action }] of repetitions(Object.entries(OPERATIONS))) {
   drill(`${name}: a worker dies`, async (fixture) => {
     await start(fixture.site);
     fixture.kill(await fixture.nextCall(action, "worker"));
   }, { controlPlanes: 1 });
 }
 
-for (const name of ["patch that reboots", "Talos upgrade", "Kubernetes upgrade"] as const) {
+for (
+  const name of repetitions(["patch that reboots", "Talos upgrade", "Kubernetes upgrade"] as const)
+) {
   drill(`${name}: a control plane dies`, async (fixture) => {
     await OPERATIONS[name].start(fixture.site);
     fixture.kill(await fixture.nextCall(OPERATIONS[name].action, "cp"));
@@ -25,7 +28,7 @@ drill("removal: the worker dies", async (fixture) => {
   fixture.kill("worker-3");
 });
 
-drill("scale-up: the new worker dies", async (fixture) => {
+fullDrill("scale-up: the new worker dies", async (fixture) => {
   await fixture.ctl("cluster scale one --add spare-1 --no-wait");
   fixture.size.workers++;
   fixture.kill("spare-1");
@@ -36,12 +39,12 @@ async function upgradeTalos(fixture: Fixture): Promise<void> {
   fixture.requireInTheEnd("is upgraded", ({ version }) => version === "1.13.10");
 }
 
-drill("Talos upgrade: a worker stays off", async (fixture) => {
+fullDrill("Talos upgrade: a worker stays off", async (fixture) => {
   await upgradeTalos(fixture);
   fixture.powerOff(await fixture.nextCall("reboot", "worker"));
 }, { controlPlanes: 1 });
 
-drill("blocked drain: in an upgrade", async (fixture) => {
+fullDrill("blocked drain: in an upgrade", async (fixture) => {
   fixture.blockDrain("worker-2");
   await upgradeTalos(fixture);
 }, { controlPlanes: 1 });
@@ -52,7 +55,7 @@ drill("blocked drain: the budget cannot be relaxed", async (fixture) => {
   await fixture.ctl("cluster upgrade one --talos 1.13.10 --no-wait");
 }, { controlPlanes: 1, inManual: "eviction is blocked" });
 
-drill("blocked drain: in a removal, while another worker is off", async (fixture) => {
+fullDrill("blocked drain: in a removal, while another worker is off", async (fixture) => {
   fixture.blockDrain("worker-2");
   await fixture.remove("worker-2");
   fixture.powerOff("worker-1");

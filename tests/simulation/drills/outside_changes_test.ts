@@ -2,7 +2,7 @@
 // Drills in which a running machine is damaged without the server's knowledge.
 
 import assert from "node:assert/strict";
-import { drill } from "./drill.ts";
+import { drill, fullDrill } from "./drill.ts";
 
 drill("a power cut has corrupted the data of one etcd member", (fixture) => {
   const machine = fixture.machine("cp-2");
@@ -13,7 +13,7 @@ drill("a power cut has corrupted the data of one etcd member", (fixture) => {
   fixture.repairs.set("fixEtcd", () => true);
 }, { maxSteps: 1 });
 
-drill("a control plane was reset with talosctl", (fixture) => {
+fullDrill("a control plane was reset with talosctl", (fixture) => {
   fixture.resetByHand("cp-2");
   fixture.repairs.set("bootFromDisk", () => true);
 }, { maxSteps: 1 });

@@ -8,6 +8,7 @@ import { ServerReason } from "../../../resources/reasons/server.ts";
 import { ServerFault } from "../../../resources/system/server.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { listFaults } from "../world/health.ts";
+import { repetitions } from "../../support/full_tier.ts";
 
 const SMALL = { controlPlanes: 1, workers: 2, spares: 0 };
 const { code, message } = ServerReason.ServerNameNotResolved("batuta.example");
@@ -25,7 +26,7 @@ const REBOOTING: Readonly<Record<string, (fixture: Fixture) => Promise<unknown>>
   "a patch that reboots": (fixture) => fixture.patch("udev", 'machine: {udev: {rules: ["1"]}}'),
 };
 
-for (const [name, start] of Object.entries(REBOOTING)) {
+for (const [name, start] of repetitions(Object.entries(REBOOTING))) {
   Deno.test(`${name} waits for the server's name, with no node cordoned, and then ends`, async () => {
     await using fixture = await startFixture(SMALL);
     const boots = listBoots(fixture);

@@ -2,7 +2,7 @@
 // Drills in which the server was restored from a backup.
 
 import assert from "node:assert/strict";
-import { drill } from "./drill.ts";
+import { drill, fullDrill } from "./drill.ts";
 
 drill("restored server: a worker has joined since the backup", async (fixture) => {
   const restore = fixture.backUpServer();
@@ -11,7 +11,7 @@ drill("restored server: a worker has joined since the backup", async (fixture) =
   await restore();
 }, { inManual: "was restored from a backup" });
 
-drill(
+fullDrill(
   "restored server: a worker that has joined since the backup is not back yet",
   async (fixture) => {
     const restore = fixture.backUpServer();
@@ -42,13 +42,13 @@ drill("restored server: a removal was canceled since the backup", async (fixture
   await restore();
 });
 
-drill("restored server: a worker is dead", async (fixture) => {
+fullDrill("restored server: a worker is dead", async (fixture) => {
   const restore = fixture.backUpServer();
   fixture.kill("worker-1");
   await restore();
 });
 
-drill("restored server: etcd has lost its quorum", async (fixture) => {
+fullDrill("restored server: etcd has lost its quorum", async (fixture) => {
   const restore = fixture.backUpServer();
   fixture.powerOff("cp-1", "cp-2");
   await restore();

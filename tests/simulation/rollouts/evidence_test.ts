@@ -16,6 +16,7 @@ import { listFaults } from "../world/health.ts";
 import type { Machine } from "../world/machine.ts";
 import type { Ports } from "../server/ports.ts";
 import { MINUTE_MS } from "../world/site.ts";
+import { repetitions } from "../../support/full_tier.ts";
 
 const SMALL: FixtureOptions = { controlPlanes: 1, workers: 2, spares: 0 };
 
@@ -295,7 +296,7 @@ async function expectCleared(fixture: Fixture): Promise<void> {
 
 const UPGRADES = { talos: "1.13.2", kubernetes: "1.35.7" };
 
-for (const [component, version] of Object.entries(UPGRADES)) {
+for (const [component, version] of repetitions(Object.entries(UPGRADES))) {
   Deno.test(`a patch is not blamed for the failure of a ${component} upgrade`, async () => {
     await using fixture = await startFixture({ workers: 1, spares: 0 });
     const { site } = fixture;

@@ -5,6 +5,7 @@
 
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { MINUTE_MS } from "../world/site.ts";
+import { repetitions } from "../../support/full_tier.ts";
 
 const SMALL = { controlPlanes: 1, workers: 2, spares: 0 };
 const SOON_MS = 4 * MINUTE_MS;
@@ -51,7 +52,7 @@ const OPERATIONS: readonly [string, (fixture: Fixture) => Promise<unknown>, stri
   ["a removal", (f) => f.remove("worker-1"), "--all", "wipe"],
 ];
 
-for (const [name, start, target, last] of OPERATIONS) {
+for (const [name, start, target, last] of repetitions(OPERATIONS)) {
   Deno.test(`${name} that is paused during its drain gives way, and drains again afterwards`, async () => {
     await using fixture = await startFixture(SMALL);
     const [{ site }, action] = [fixture, last === "wipe" ? "wipe" : "reboot"] as const;

@@ -7,6 +7,7 @@ import { type FixtureOptions, startFixture } from "../world/fixture.ts";
 import { listFaults } from "../world/health.ts";
 import type { Machine } from "../world/machine.ts";
 import { MINUTE_MS } from "../world/site.ts";
+import { repetitions } from "../../support/full_tier.ts";
 
 const SMALL: FixtureOptions = { controlPlanes: 1, workers: 2, spares: 0 };
 
@@ -19,7 +20,7 @@ function hasPatch({ config }: Machine): boolean {
   return config?.text.includes(MARK) === true;
 }
 
-for (const step of ["an early edit", "an edit", "a retry"] as const) {
+for (const step of repetitions(["an early edit", "an edit", "a retry"] as const)) {
   Deno.test(`${step} that repairs nothing does not leave the machines of a late failure broken`, async () => {
     await using fixture = await startFixture(SMALL);
     const { site, world } = fixture;

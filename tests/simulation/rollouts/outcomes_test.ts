@@ -24,6 +24,7 @@ import {
   untilRolledBack,
   wrapPorts,
 } from "./scenario.ts";
+import { repetitions } from "../../support/full_tier.ts";
 
 const MARK = "4711";
 const SYSCTL = `machine: {sysctls: {fs.aio-max-nr: "${MARK}"}}`;
@@ -77,7 +78,7 @@ for (const [set, cause, breakByPatch] of FAULTS) {
   });
 }
 
-for (const command of ["reboot one", `upgrade one --talos ${NEXT.talos}`]) {
+for (const command of repetitions(["reboot one", `upgrade one --talos ${NEXT.talos}`])) {
   scenario(
     `a DaemonSet's pod that fails after the boot stops "${command}" until it works`,
     async (fixture) => {
@@ -151,7 +152,7 @@ const UNTESTED: readonly (readonly [string, string, (machine: Machine) => boolea
   [`Kubernetes ${NEXT.kubernetes}`, "kubernetesVersion", has(`:v${NEXT.kubernetes}`)],
 ];
 
-for (const [change, field, isChanged] of UNTESTED) {
+for (const [change, field, isChanged] of repetitions(UNTESTED)) {
   scenario(
     `an untested change of ${change} stops after one machine until it is approved`,
     async (fixture) => {

@@ -8,6 +8,7 @@ import type { Remedy } from "../../../resources/reasons/remedy.ts";
 import { splitWords } from "../../../soulstack/hosts/ini.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { MINUTE_MS } from "../world/site.ts";
+import { repetitions } from "../../support/full_tier.ts";
 
 const LATE = "ProgressDeadlineExceeded";
 const SYSCTL = 'machine: {sysctls: {a: "1"}}';
@@ -301,7 +302,7 @@ function powerOffAtFirstCall(fixture: Fixture, name: string): void {
   });
 }
 
-for (const [line, prepare] of Object.entries(COMMANDS)) {
+for (const [line, prepare] of repetitions(Object.entries(COMMANDS))) {
   Deno.test(`the deadline ends "${line}"`, async () => {
     await using fixture = await startStuck("3m");
     await prepare(fixture);

@@ -6,6 +6,7 @@
 import { deepStrictEqual, doesNotMatch, match, rejects } from "node:assert/strict";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { MINUTE_MS } from "../world/site.ts";
+import { repetitions } from "../../support/full_tier.ts";
 
 const SMALL = { controlPlanes: 1, workers: 2, spares: 0 };
 const UPGRADE = "cluster upgrade one --talos 1.13.10 --no-wait";
@@ -17,7 +18,7 @@ const OPERATIONS: Readonly<Record<string, (fixture: Fixture) => Promise<unknown>
   "a CA rotation": (fixture) => fixture.ctl("cluster rotate one talos-ca --no-wait"),
 };
 
-for (const [name, start] of Object.entries(OPERATIONS)) {
+for (const [name, start] of repetitions(Object.entries(OPERATIONS))) {
   Deno.test(`${name} that was unfinished in the backup waits for a person`, async () => {
     await using fixture = await startFixture(SMALL);
     const { site, site: { calls }, world } = fixture;

@@ -15,6 +15,7 @@ import type { Machine } from "../world/machine.ts";
 import type { Call } from "../world/calls.ts";
 import { type Cell, GATE_MS, itemAt, NEXT_MS, startCell, STARTING_MS, STOPPED_MS } from "./cell.ts";
 import { CONTROL_PLANES_FIRST, type OperationName, OPERATIONS } from "./operations.ts";
+import { fullTest, repetitions } from "../../support/full_tier.ts";
 
 const EVENTS: Readonly<Record<string, (cell: Cell) => Promise<void>>> = {
   "a machine fails at once": failures.failsAtOnce,
@@ -43,16 +44,24 @@ const WORKER_EVENTS = [
   holds.isOutOfService,
 ];
 
-for (const operation of Object.keys(OPERATIONS) as OperationName[]) {
-  for (const [event, expectation] of Object.entries(EVENTS)) {
-    Deno.test(`${operation}: ${event}`, async () => {
+const REBOOTING = ["patch that reboots", "Talos upgrade", "requested reboot"] as const;
+
+const ROWS = Object.keys(OPERATIONS) as OperationName[];
+
+for (const [row, operation] of ROWS.entries()) {
+  for (const [column, [event, expectation]] of Object.entries(EVENTS).entries()) {
+    // The required run has the row that takes every step of a rollout, and a diagonal.
+    const isRequired = operation === "patch that reboots" || column % ROWS.length === row;
+    const test = isRequired ? Deno.test : fullTest;
+    test(`${operation}: ${event}`, async () => {
       const isOneEnough = CONTROL_PLANES_FIRST.includes(operation) &&
         WORKER_EVENTS.includes(expectation);
       await using cell = await startCell(operation, { controlPlanes: isOneEnough ? 1 : 3 });
       await expectation(cell);
     });
   }
-  Deno.test(`${operation}: a DaemonSet needs an evicted pod`, async () => {
+  const test = OPERATIONS[operation].reboots > 0 ? Deno.test : fullTest;
+  test(`${operation}: a DaemonSet needs an evicted pod`, async () => {
     await using cell = await startCell(operation, { controlPlanes: 1, workers: 1 });
     await daemonSetNeedsEvictedPod(cell);
   });
@@ -72,7 +81,7 @@ Deno.test("Kubernetes upgrade: maxParallelism 2 changes two workers at once", as
   site.expect("two workers change at once", Math.max(...sizes) === 2);
 });
 
-for (const operation of ["patch that reboots", "Talos upgrade", "requested reboot"] as const) {
+for (const operation of repetitions(REBOOTING)) {
   Deno.test(
     `${operation}: workers that all fail now and then stop it without any hold`,
     async () => {
@@ -130,7 +139,7 @@ Deno.test("patch that reboots: a failure stops a machine that waits for the budg
   await failures.failsLate(cell);
 });
 
-for (const operation of ["patch that reboots", "Talos upgrade", "requested reboot"] as const) {
+for (const operation of repetitions(REBOOTING)) {
   Deno.test(`${operation}: a restart of the server withdraws no timeout`, async () => {
     await using cell = await startCell(operation, { controlPlanes: 1 });
     const { site } = cell;

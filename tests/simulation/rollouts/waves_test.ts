@@ -7,7 +7,7 @@ import { peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { fullTest } from "../../support/full_tier.ts";
+import { fullTest, repetitions } from "../../support/full_tier.ts";
 import { setOf } from "../world/world.ts";
 import { limitBadFlags, limitUnavailable } from "./availability.ts";
 import { startCluster } from "../world/cluster.ts";
@@ -107,7 +107,11 @@ Deno.test("a revert reaches all failed workers of a wave at once", async () => {
   );
 });
 
-for (const [name, config, reached] of [["an inert", LABEL, 11], ["another", SYSCTL, 5]] as const) {
+for (
+  const [name, config, reached] of repetitions(
+    [["an inert", LABEL, 11], ["another", SYSCTL, 5]] as const,
+  )
+) {
   Deno.test(`${name} change that cuts off a later machine stops at its wave`, async () => {
     await using site = await start(20);
     await site.publish(config);

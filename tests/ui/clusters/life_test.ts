@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 // @lock host-network shared
 
 import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from "node:assert";
