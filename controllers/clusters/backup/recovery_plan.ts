@@ -31,6 +31,7 @@ import {
   type ReachableMachine,
   type SurveyedMachine,
 } from "./survey.ts";
+import { whyNoRestore } from "./unknown_talos.ts";
 
 /** An action on machines during a recovery. */
 export type RecoveryAction =
@@ -143,6 +144,11 @@ function planSaving(run: Run, seen: readonly SurveyedMachine[], nowMs: number): 
       phase: Phase.ABANDONED,
       reason: "etcd has its quorum again; nothing was changed",
     });
+  }
+  // An earlier release may have accepted the request, or a machine may have changed since.
+  const refusal = whyNoRestore(seen);
+  if (refusal !== undefined) {
+    return next(run, { phase: Phase.ABANDONED, reason: `${refusal}; nothing was changed` });
   }
   const machine = seen.filter(hasData).find(({ id }) => id === run.source);
   if (run.source !== "" && machine === undefined) {

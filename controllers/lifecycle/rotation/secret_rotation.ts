@@ -9,13 +9,14 @@
  * @module
  */
 
+import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { about, messageOf, type Reason, subjectsOf } from "../../../lib/base/reason.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { type FactsOf, narrowed, one } from "../../../lib/cosi/inputs.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import { instantMs, type Metadata, type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
-import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { RotationStep, StartedRotationSchema } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { PodRestartStatusSpec_Phase as PodPhase } from "../../../proto/gen/batuta/rotation_pb.ts";
 import {
   SecretRotationSpec_Component as Component,
@@ -62,6 +63,8 @@ import {
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { isTalosUpgrading } from "../../../resources/talos/talos_version.ts";
 import { validityOf } from "../../../lib/base/clock.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { whyNoRotation } from "../../../resources/rotation/unknown_talos.ts";
 import { describeAbsentMember } from "../../../resources/rotation/absent_members.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
@@ -95,6 +98,8 @@ interface RotationFacts extends FactsOf<typeof INPUTS> {
   readonly failed: readonly FailedMachine[];
   /** Read only while a rotation waits to begin. */
   readonly absence: Reason | undefined;
+  /** Why a rotation that waits to begin never will. */
+  readonly refusal: string | undefined;
   readonly nowMs: number;
 }
 
@@ -140,7 +145,10 @@ export function secretRotationController(
       const failed = hasNextStep && blockers.length === 0
         ? await listFailedMachines(cluster.metadata.id, reader)
         : [];
-      return { blockers, failed, absence: findAbsence(members), nowMs: clock.nowMs() };
+      const refusal = isRequested
+        ? whyNoRotation(cluster, await reader.list(ClusterMachineConfigStatus, { labels }))
+        : undefined;
+      return { blockers, failed, absence: findAbsence(members), refusal, nowMs: clock.nowMs() };
     },
     plan: planSecretRotation,
     act: async ({ metadata: { id } }, action, { signal }) => {
@@ -232,10 +240,19 @@ function findPodWait({ name }: Step, { current, pods }: RotationFacts): Reason |
 function planBeginning(cluster: Resource<typeof Cluster>, facts: RotationFacts): RotationPlan {
   const { current, secrets, contract, taint, nowMs } = facts;
   const started = current?.spec.started ?? {};
-  const idle = { kind: "write", spec: { started } } as const;
+  const idle = { kind: "write", spec: { started, refusal: current?.spec.refusal ?? "" } } as const;
   for (const { name, component } of AUTHORITIES) {
     const request = findNewRequest(name, facts);
     if (request === undefined) continue;
+    if (facts.refusal !== undefined) {
+      // A request that only waited would begin unasked, after an upgrade of the server.
+      const last = create(StartedRotationSchema, started[name]);
+      const spec = {
+        started: { ...started, [name]: { ...last, refusedRequest: request } },
+        refusal: `The CA rotation was refused: the cluster ${facts.refusal}`,
+      };
+      return { ...idle, spec, retryAfterMs: 0 };
+    }
     const waiting = whyNotYet(cluster, facts);
     if (waiting !== undefined || secrets === undefined || contract === undefined) {
       const reason = waiting ?? ClusterReason.WaitingForDependency("the cluster's secrets");
@@ -269,7 +286,8 @@ function planBeginning(cluster: Resource<typeof Cluster>, facts: RotationFacts):
 /** The request for a CA whose rotation has not begun. */
 function findNewRequest(name: RotatableCa, facts: FactsOf<typeof INPUTS>): string | undefined {
   const request = nameOfRequest(facts[name]?.metadata, facts.shown?.metadata);
-  return request === facts.current?.spec.started[name]?.request ? undefined : request;
+  const last = facts.current?.spec.started[name];
+  return request === last?.request || request === last?.refusedRequest ? undefined : request;
 }
 
 /**

@@ -32,6 +32,7 @@ import { clusterSecretsRotationStatusController } from "./cluster_secrets_rotati
 import { secretRotationController } from "./secret_rotation.ts";
 import { withoutPods } from "./testing.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 
 /** A cluster without machines, so that nothing blocks a step. */
@@ -65,6 +66,29 @@ Deno.test("a request that was stored before the server knew the cluster rotates 
   await harness.create(RotateTalosCA, "c", {});
   await createCluster(harness);
   strictEqual(await harness.find(SecretRotation, "c"), undefined);
+});
+
+Deno.test("a request is refused for good if a machine has an unknown Talos, and blocks no other", async () => {
+  await using harness = start();
+  await createCluster(harness);
+  const before = (await harness.eventually(ClusterSecret, "c")).spec.data;
+  const labels = { [LABEL_CLUSTER]: "c" };
+  await harness.create(ClusterMachineConfigStatus, "m", { talosVersion: "v1.99.0" }, { labels });
+  await harness.create(RotateTalosCA, "c", {});
+  const { spec } = await harness.eventually(
+    ClusterSecretsRotationStatus,
+    "c",
+    ({ spec }) => match(spec.error, /has Talos 1\.99\.0.*talosctl rotate-ca/),
+  );
+  deepStrictEqual([spec.phase, spec.status], [0, ""]);
+  await harness.update(ClusterMachineConfigStatus, "m", { talosVersion: "v1.15.0" }, { labels });
+  await harness.create(RotateKubernetesCA, "c", {});
+  await harness.eventually(ClusterSecret, "c", ({ spec }) => ok(spec.data.join() !== before.join()));
+  await harness.eventually(SecretRotation, "c", ({ spec }) => strictEqual(spec.phase, 0));
+  await harness.settled();
+  const { certs } = bundleOfSecrets((await harness.eventually(ClusterSecret, "c")).spec);
+  strictEqual(certs.os.crt, bundleOfSecrets({ data: before }).certs.os.crt);
+  strictEqual((await harness.eventually(ClusterSecretsRotationStatus, "c")).spec.error, "");
 });
 
 Deno.test("a rotation does not begin in a locked cluster, and says so", async () => {

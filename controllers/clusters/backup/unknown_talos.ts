@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Refuses to wipe etcd where the steps after the wipe are not known to work. They depend on how Talos
+ * reports a control plane without data, which has changed between its minor versions.
+ *
+ * @module
+ */
+
+import { hasEtcdControllers, isUnknownTalos } from "../../../resources/talos/minors.ts";
+import type { ReachableMachine, SurveyedMachine } from "./survey.ts";
+
+const BY_HAND = 'get a talosconfig with "batuta ctl cluster export CLUSTER --to DIRECTORY" and ' +
+  'the snapshot with "batuta backup open", run "talosctl reset --graceful=false --reboot ' +
+  '--system-labels-to-wipe EPHEMERAL" (ETCD if etcd has its own volume) on each control plane, and then ' +
+  '"talosctl bootstrap --recover-from SNAPSHOT" on one';
+
+/**
+ * Why a restore or a recovery must not begin. Control planes that all wait for a bootstrap have shown
+ * the state that it needs, and have nothing to lose.
+ */
+export function whyNoRestore(seen: readonly SurveyedMachine[]): string | undefined {
+  const reachable = seen.filter((each): each is ReachableMachine => each.state !== "away");
+  if (reachable.every(({ state }) => state === "empty")) return undefined;
+  const unknown = reachable.find(({ talosVersion = "" }) => isUnknownTalos(talosVersion));
+  if (unknown !== undefined) {
+    return `${unknown.id} runs Talos ${unknown.talosVersion}, which this release of Batuta does not ` +
+      `know, so etcd might be wiped and not start again: upgrade Batuta, or ${BY_HAND}`;
+  }
+  const silent = reachable.find(({ state, talosVersion = "", hasMembershipStatus }) =>
+    state === "data" && hasEtcdControllers(talosVersion) && !hasMembershipStatus
+  );
+  return silent &&
+    `${silent.id} reports no EtcdMembershipStatus, so etcd might be wiped and not start again: ` +
+      `correct its etcd settings and addresses, or power it off and add --without ${silent.id}, or ${BY_HAND}`;
+}
