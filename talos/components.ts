@@ -23,6 +23,7 @@ import {
   StaticPodSpecSchema,
   StaticPodStatusSpecSchema,
 } from "../proto/gen/talos/resource/k8s_pb.ts";
+import { ConfigSpecSchema, ServiceSpecSpecSchema } from "../proto/gen/talos/resource/etcd_pb.ts";
 import { ServiceSpecSchema } from "../proto/gen/talos/resource/v1alpha1_pb.ts";
 import { type ExtraArgs, extraArgsOf } from "./extra_args.ts";
 
@@ -71,6 +72,14 @@ export interface PodStatus {
   readonly exitedContainer?: string;
 }
 
+/** The etcd process of Talos 1.15 and later, which Talos restarts when its settings change. */
+export interface EtcdProcess {
+  /** Absent while it does not run. */
+  readonly startedMs: number | undefined;
+  /** The configured image or extra arguments that it lacks. Talos keeps it if it denies one of them. */
+  readonly missingSettings: readonly string[];
+}
+
 /** The Kubernetes components of one machine. */
 export interface MachineComponents {
   /** Empty until the machine has a node name. */
@@ -82,6 +91,8 @@ export interface MachineComponents {
   readonly kubeletSpec: KubeletSpec | undefined;
   /** Talos's own health check of etcd. Absent on workers. */
   readonly isEtcdHealthy?: boolean | undefined;
+  /** Absent on workers, on older Talos, and before etcd has been started. */
+  readonly etcdProcess?: EtcdProcess | undefined;
   /** Empty on workers. */
   readonly staticPods: readonly StaticPod[];
   /**
@@ -168,9 +179,10 @@ export async function readComponents(
   isControlPlane: boolean,
   deadline: Deadline,
 ): Promise<MachineComponents> {
-  const [name, kubeletSpec, inputs, ...configs] = await Promise.all([
+  const [name, kubeletSpec, missingSettings, inputs, ...configs] = await Promise.all([
     findOnMachine(state, ["k8s", "Nodenames.kubernetes.talos.dev", "nodename"], deadline),
     readKubeletSpec(state, deadline),
+    isControlPlane ? readMissingEtcdSettings(state, deadline) : undefined,
     isControlPlane ? readFileInputs(state, deadline) : undefined,
     ...(isControlPlane ? PODS : []).map((pod) => readPodConfig(state, pod, deadline)),
   ]);
@@ -188,7 +200,32 @@ export async function readComponents(
   const podFiles = inputs && comparePodFiles(inputs, specOf(ConfigStatusSpecSchema, files).version);
   const registersNode = !skipNodeRegistration;
   const isEtcdHealthy = isControlPlane ? etcd?.isHealthy === true : undefined;
-  return { nodename, registersNode, kubelet, kubeletSpec, isEtcdHealthy, staticPods, podFiles };
+  return {
+    nodename,
+    registersNode,
+    kubelet,
+    kubeletSpec,
+    isEtcdHealthy,
+    ...missingSettings && { etcdProcess: { startedMs: etcd?.startedMs, missingSettings } },
+    staticPods,
+    podFiles,
+  };
+}
+
+/** Talos stops etcd before it updates the EtcdServiceSpec, so that describes the running process. */
+async function readMissingEtcdSettings(
+  state: ResourceSource,
+  deadline: Deadline,
+): Promise<string[] | undefined> {
+  const read = (type: string) =>
+    findOnMachine(state, ["etcd", `${type}.etcd.talos.dev`, "etcd"], deadline);
+  const service = await read("EtcdServiceSpecs");
+  const config = service && await read("EtcdConfigs");
+  if (config === undefined) return undefined;
+  const wanted = specOf(ConfigSpecSchema, config);
+  const { image, args } = specOf(ServiceSpecSpecSchema, service);
+  const flags = missingFlags(wanted.extraArgs, { args }).map((flag) => `--${flag}`);
+  return image === wanted.image ? flags : ["its image", ...flags];
 }
 
 /** The joined versions; `undefined` before Talos has derived them from the configuration. */

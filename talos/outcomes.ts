@@ -97,9 +97,7 @@ export async function readMachineEvidence(
   const [components, outcomes, pendingServices] = await Promise.all([
     readComponents(watched.resources, isControlPlane, deadline),
     reading && log !== undefined ? readOutcomes(watched.resources, log, deadline) : undefined,
-    withPendingServices
-      ? readPendingServices(session.machine, deadline).catch(() => {})
-      : undefined,
+    withPendingServices ? readPendingServices(session, deadline).catch(() => {}) : undefined,
   ]);
   if (onChange !== undefined) watched.resources.onNextChange(onChange);
   return { ...components, outcomes, ...pendingServices && { pendingServices } };

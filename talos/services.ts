@@ -4,6 +4,7 @@
 
 import type { ServiceInfo } from "../proto/gen/talos/machine_pb.ts";
 import type { Deadline } from "./components.ts";
+import { readMembership } from "./etcd_lifecycle.ts";
 import type { TalosSession } from "./session.ts";
 
 /** A service that is not up. */
@@ -20,12 +21,19 @@ function isUp({ state, health }: ServiceInfo): boolean {
     : state === "Finished" || state === "Skipped";
 }
 
-/** Lists the services for which Talos's boot sequence waits. Only running ones have a resource. */
+/**
+ * Lists the services that are not up. Only running ones have a resource. Talos 1.15 does not list etcd
+ * before it has joined, and has the reason in its membership status.
+ */
 export async function readPendingServices(
-  machine: Pick<TalosSession["machine"], "serviceList">,
+  { machine, state }: Pick<TalosSession, "machine" | "state">,
   deadline: Deadline,
 ): Promise<PendingService[]> {
   const { messages } = await machine.serviceList({}, deadline);
-  return (messages[0]?.services ?? []).filter((service) => !isUp(service))
+  const services = messages[0]?.services ?? [];
+  const pending = services.filter((service) => !isUp(service))
     .map(({ id, state, events }) => ({ id, message: events?.events.at(-1)?.msg || state }));
+  if (services.some(({ id }) => id === "etcd")) return pending;
+  const { error = "" } = await readMembership(state, deadline) ?? {};
+  return error === "" ? pending : [...pending, { id: "etcd", message: error }];
 }

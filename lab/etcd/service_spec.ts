@@ -13,6 +13,8 @@ import {
 import type { Boot } from "../boot/boot.ts";
 import { defaultEtcdImage } from "../images/workload_images.ts";
 import { sectionOf } from "../kubernetes/components.ts";
+import { setControllerError } from "../kubernetes/controllers.ts";
+import { hasEtcdControllers } from "../versions.ts";
 
 /** The flags that Talos sets itself. With one of them in `extraArgs`, it renders no new spec. */
 const DENIED: readonly string[] = `name auto-tls peer-auto-tls data-dir listen-peer-urls
@@ -39,10 +41,16 @@ function extraArgsOf(boot: Boot): [flag: string, values: string[]][] {
     .map(([flag, value]) => [flag, [value].flat().map(String)]);
 }
 
+/** The error with which Talos fails to render a spec for the active configuration, if it does. */
+function serviceSpecError(boot: Boot): string | undefined {
+  const [flag] = extraArgsOf(boot).find(([flag]) => DENIED.includes(flag)) ?? [];
+  return flag && `error building etcd arguments: extra arg "${flag}" is not allowed`;
+}
+
 /** The spec for the active configuration; `undefined` if Talos cannot render it. */
 export function desiredServiceSpec(boot: Boot): ServiceSpecSpec | undefined {
   const extraArgs = extraArgsOf(boot);
-  if (extraArgs.some(([flag]) => DENIED.includes(flag))) return undefined;
+  if (serviceSpecError(boot) !== undefined) return undefined;
   const address = listensEverywhere(boot) ? "0.0.0.0" : boot.core.hardware.address;
   const args = [
     `--name=${boot.hostname}`,
@@ -75,4 +83,6 @@ export function publishEtcdConfig(boot: Boot): void {
   );
   const spec = create(ConfigSpecSchema, { image: etcdImageOf(boot), extraArgs });
   boot.resources.put("EtcdConfigs.etcd.talos.dev", "etcd", ConfigSpecSchema, spec);
+  if (!hasEtcdControllers(boot.version)) return;
+  setControllerError(boot, "etcd.ServiceController", serviceSpecError(boot));
 }

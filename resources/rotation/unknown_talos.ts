@@ -2,6 +2,7 @@
 
 /** Refuses a CA rotation on a version of Talos whose handling of CAs is not known. @module */
 
+import { sh } from "../../lib/base/shell.ts";
 import type { Resource } from "../../lib/cosi/resource.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { ClusterMachineConfigStatus } from "../config/machine_config.ts";
@@ -16,6 +17,6 @@ export function whyNoRotation(
   if (version === undefined) return undefined;
   return `has Talos ${version.replace(/^v/, "")}, which this release of Batuta does not know, ` +
     "and a CA rotation that stops halfway can lock everyone out; upgrade Batuta, or run " +
-    `"batuta ctl cluster export ${cluster.metadata.id} --to DIRECTORY --detach", ` +
+    `"${sh`batuta ctl cluster export ${cluster.metadata.id} --to DIRECTORY --detach`}", ` +
     'then "talosctl rotate-ca", and adopt the cluster again';
 }

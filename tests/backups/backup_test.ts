@@ -3,49 +3,20 @@
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { refOf } from "../../lib/cosi/resource.ts";
 import { findResource, putResource } from "../../lib/cosi/typed.ts";
-import { REFUSED_JOIN } from "../../lab/etcd/member.ts";
-import { EtcdRecoveryStatusSpec_Phase as Phase } from "../../proto/gen/batuta/recovery_pb.ts";
-import { EtcdBackup, EtcdBackupOverallStatus } from "../../resources/backup/etcd_backups.ts";
+import { EtcdBackupOverallStatus } from "../../resources/backup/etcd_backups.ts";
 import { EtcdBackupS3Config, S3_CONFIG_ID } from "../../resources/backup/backup_store.ts";
-import { EtcdRecovery, EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery.ts";
+import { EtcdRecovery } from "../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterUUID } from "../../resources/cluster/cluster_identity.ts";
-import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
-import {
-  LABEL_CLUSTER,
-  LABEL_CONTROL_PLANE_ROLE,
-  LABEL_MACHINE_SET,
-} from "../../resources/labels.ts";
-import { CLUSTER, isReady } from "../support/emulated_cluster.ts";
-import { createResource, listResources, TALOS_VERSION } from "../support/server_process.ts";
+import { CLUSTER } from "../support/emulated_cluster.ts";
+import { listResources, TALOS_VERSION } from "../support/server_process.ts";
 import { checkDashboard, HAS_PROMETHEUS } from "../support/prometheus.ts";
 import type { Bucket } from "../../adapters/backups/s3_client.ts";
 import { type BackupSite, hasMinio, startBackupSite, startMinio } from "../support/backup_site.ts";
 import { WITH_FULL_TIER } from "../support/full_tier.ts";
 import { unprotect } from "../support/unprotect.ts";
+import { mark, names, recovers, restoresByNewSet, restoresInPlace } from "./restore_steps.ts";
 
 const KEEP = { last: 2, daily: 0, weekly: 0, monthly: 0 };
-
-async function names({ server }: BackupSite): Promise<string[]> {
-  return (await listResources(server.state, EtcdBackup)).map(({ spec }) => spec.snapshot).sort();
-}
-
-/** Cordons or uncordons the worker's Node, as a marker for the contents of etcd. */
-function mark({ cluster, worker }: BackupSite, unschedulable: boolean): void {
-  ok(cluster.nodes.edit(worker.view().hostname, { unschedulable }));
-}
-
-async function untilMarked(site: BackupSite, members: number): Promise<void> {
-  const { cluster: { etcd, nodes }, worker } = site;
-  await site.until(
-    "etcd has its members and the worker reports",
-    () =>
-      etcd.members().filter(({ id, isLearner }) => etcd.isRunning(id) && !isLearner).length ===
-        members &&
-      nodes.find(worker.view().hostname)?.silentSinceMs === undefined,
-  );
-  strictEqual(nodes.find(worker.view().hostname)?.unschedulable, true);
-}
 
 async function namesBucket(site: BackupSite, bucket: Bucket): Promise<void> {
   const { state } = site.server;
@@ -129,73 +100,6 @@ async function backsUpByHand(site: BackupSite): Promise<void> {
     site.controlPlanes.find(({ uuid }) => uuid === leader?.machineId)?.calls.has("EtcdSnapshot"),
     false,
   );
-}
-
-async function restoresInPlace(site: BackupSite): Promise<void> {
-  const { state } = site.server;
-  mark(site, false);
-  match(await site.run(1, "restore", "latest"), /\(verified\)[^]*Nothing was changed/);
-  ok(site.controlPlanes.every(({ calls }) => !calls.has("Reset")));
-  const [snapshot = ""] = await names(site);
-  await putResource(state, EtcdRecovery, { id: CLUSTER, spec: { request: "real", snapshot } });
-  await site.until(
-    "the wiping begins",
-    () => site.controlPlanes.some(({ calls }) => calls.has("Reset")),
-  );
-  await site.kill();
-  await site.until(
-    "it is done",
-    async () => (await findResource(state, EtcdRecoveryStatus, CLUSTER))?.spec.phase === Phase.DONE,
-  );
-  await untilMarked(site, 3);
-  const count = (name: string) => site.controlPlanes.filter(({ calls }) => calls.has(name)).length;
-  deepStrictEqual([count("EtcdLeaveCluster"), count("Reset"), count(REFUSED_JOIN)], [1, 3, 0]);
-}
-
-async function restoresByNewSet(site: BackupSite): Promise<void> {
-  const { state } = site.server;
-  const set = `${CLUSTER}-control-planes`;
-  const snapshot = (await findResource(state, EtcdRecoveryStatus, CLUSTER))?.spec.snapshot ?? "";
-  const clusterUuid = (await findResource(state, ClusterUUID, CLUSTER))?.spec.uuid ?? "";
-  mark(site, false);
-  await unprotect(state, CLUSTER);
-  await state.teardown(refOf(MachineSet, set));
-  await site.until(
-    "the control plane is gone",
-    async () => !await findResource(state, MachineSet, set),
-  );
-  const labels = { [LABEL_CLUSTER]: CLUSTER, [LABEL_CONTROL_PLANE_ROLE]: "" };
-  const create = (changes: object) =>
-    createResource(
-      state,
-      MachineSet,
-      set,
-      { bootstrapSpec: { clusterUuid, snapshot, ...changes } },
-      labels,
-    );
-  await rejects(create({ clusterUuid: crypto.randomUUID() }), /clusterUuid must be/);
-  await rejects(create({ snapshot: "yesterday" }), /snapshot must be a snapshot listed by/);
-  await create({});
-  for (const { uuid } of site.controlPlanes) {
-    await createResource(state, MachineSetNode, uuid, {}, { ...labels, [LABEL_MACHINE_SET]: set });
-  }
-  await untilMarked(site, 3);
-  await site.until("the cluster is ready", () => isReady(state));
-}
-
-async function recovers(site: BackupSite): Promise<void> {
-  const dead = site.controlPlanes.slice(1);
-  match(await site.run(1, "recover", "--dry-run"), /has its quorum and needs no recovery/);
-  await Promise.all(dead.map((machine) => machine.powerOff()));
-  const without = `${dead.map(({ uuid }) => uuid.toUpperCase()).join(", ")},`;
-  match(
-    await site.run(0, "recover", "--without", without, "--confirm", CLUSTER),
-    /has no quorum[^]*was restored from/,
-  );
-  await untilMarked(site, 1);
-  for (const machine of dead) machine.powerOn();
-  await untilMarked(site, 3);
-  await site.until("the cluster is ready", () => isReady(site.server.state));
 }
 
 Deno.test(

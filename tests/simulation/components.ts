@@ -48,8 +48,10 @@ interface Pod extends Manifest {
 /** The state that is lost on reboot. */
 interface Boot {
   readonly startedMs: number;
-  /** Infinity where etcd crashes. Talos reads etcd's flags only at boot. */
-  readonly etcdHealthyMs: number;
+  /** Infinity where etcd crashes. */
+  etcdHealthyMs: number;
+  /** The flag with which etcd has started. Up to 1.14, Talos reads it only at boot. */
+  etcdFlag: string;
   /** The operating system keeps the kubelet from starting. */
   isDefective: boolean;
   kubelet: Definition & { readonly specMs: number; readonly startedMs: number };
@@ -66,6 +68,8 @@ interface Surroundings {
   readonly hasQuorum: boolean;
   /** The machine does not reach the Kubernetes API, so its Lease expires. */
   readonly isIsolated?: boolean;
+  /** Talos does not restart a running learner. */
+  readonly isLearner?: boolean;
 }
 
 /** Whether a component exits because of its extra argument. */
@@ -81,6 +85,8 @@ export class Components {
   startsPods = true;
   /** etcd exits at its start, from the next boot on. */
   hasCorruptEtcdData = false;
+  /** As from Talos 1.15 on: etcd restarts for a new flag, and the boot ends without it. */
+  hasEtcdControllers = false;
   /** A kubelet registers its Node only when it starts. */
   isNodeDeleted = false;
   readonly #node: string;
@@ -111,12 +117,12 @@ export class Components {
   powerOn(isDefective = false): void {
     const [nowMs, { etcd }] = [this.#nowMs, this.#flags];
     const startedMs = nowMs + 500 + this.#chance.below(4_000);
-    const etcdMs = nowMs + REAL_MS.etcdFirstHealthCheck + this.#chance.below(4_000);
-    const etcdCrashes = this.hasCorruptEtcdData || isFatal("etcd", etcd);
+    const etcdMs = this.#drawEtcdStart();
     this.isNodeDeleted = false;
     this.#boot = {
       startedMs: nowMs,
-      etcdHealthyMs: !this.#isControlPlane ? nowMs : etcdCrashes ? Infinity : etcdMs,
+      etcdHealthyMs: this.#isControlPlane ? etcdMs : nowMs,
+      etcdFlag: etcd,
       isDefective,
       kubelet: { ...this.#define("kubelet"), specMs: nowMs, startedMs },
       manifests: new Map(),
@@ -125,6 +131,18 @@ export class Components {
       nextPodPollMs: startedMs,
       nextStatusPollMs: nowMs + this.#chance.below(REAL_MS.staticPodStatusPoll),
     };
+  }
+
+  /** When an etcd that starts now is healthy. */
+  #drawEtcdStart(): number {
+    const healthyMs = this.#nowMs + REAL_MS.etcdFirstHealthCheck + this.#chance.below(4_000);
+    return this.hasCorruptEtcdData || isFatal("etcd", this.#flags.etcd) ? Infinity : healthyMs;
+  }
+
+  /** Whether Talos restarts etcd for this flag. */
+  restartsEtcdFor(flag: string): boolean {
+    return this.hasEtcdControllers && this.#isControlPlane && this.#boot !== undefined &&
+      this.#boot.etcdFlag !== flag;
   }
 
   powerOff(): void {
@@ -148,7 +166,7 @@ export class Components {
     this.#nowMs = nowMs;
     this.#hasQuorum = cluster.hasQuorum;
     const boot = this.#boot;
-    if (boot !== undefined && nowMs >= this.#reconcileMs) this.#reconcile(boot);
+    if (boot !== undefined && nowMs >= this.#reconcileMs) this.#reconcile(boot, cluster);
     if (boot !== undefined && this.isKubeletUp) {
       this.#poll(boot);
       if (cluster.hasApi && !cluster.isIsolated) this.#post(boot);
@@ -166,8 +184,12 @@ export class Components {
     return running?.flag === flag && running.image === image && running.authorities === authorities;
   }
 
-  #reconcile(boot: Boot): void {
+  #reconcile(boot: Boot, { isLearner }: Surroundings): void {
     const nowMs = this.#nowMs;
+    if (this.restartsEtcdFor(this.#flags.etcd) && !(isLearner && this.runsEtcd)) {
+      boot.etcdFlag = this.#flags.etcd;
+      boot.etcdHealthyMs = REAL_MS.serviceStop + this.#drawEtcdStart();
+    }
     if (!this.#isCurrent("kubelet", boot.kubelet)) {
       const startedMs = nowMs + REAL_MS.serviceStop;
       boot.kubelet = { ...this.#define("kubelet"), specMs: nowMs, startedMs };
@@ -273,9 +295,10 @@ export class Components {
     return this.#nowMs >= (this.#boot?.pods.get(name)?.servingMs ?? Infinity);
   }
 
-  /** Whether Talos's boot sequence can end: all services are healthy. */
+  /** Whether Talos's boot sequence can end: the services that it waits for are healthy. */
   get areServicesHealthy(): boolean {
-    return this.#kubeletService?.isHealthy === true && this.isEtcdHealthy;
+    return this.#kubeletService?.isHealthy === true &&
+      (this.hasEtcdControllers || this.isEtcdHealthy);
   }
 
   /** The truth: every component of the machine works. */
@@ -309,6 +332,12 @@ export class Components {
       registersNode: true,
       kubelet: this.#kubeletService,
       isEtcdHealthy: this.isEtcdHealthy,
+      ...this.hasEtcdControllers && this.#isControlPlane && {
+        etcdProcess: {
+          startedMs: this.runsEtcd ? boot?.etcdHealthyMs : undefined,
+          missingSettings: this.restartsEtcdFor(this.#flags.etcd) ? [this.#flags.etcd] : [],
+        },
+      },
       kubeletSpec: boot &&
         { createdMs: boot.startedMs, updatedMs: boot.kubelet.specMs, unrendered: [] },
       staticPods: [...boot?.manifests ?? []].map(([name, manifest]) => (

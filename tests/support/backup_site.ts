@@ -80,17 +80,25 @@ export interface BackupSite extends AsyncDisposable {
   kill(): Promise<void>;
 }
 
+interface BackupSiteOptions extends Pick<ServerProcessOptions, "program"> {
+  /** The Talos version of the cluster. */
+  readonly talos?: string;
+  /** Another version that is offered. */
+  readonly upgrade?: string;
+}
+
 /** Starts a server with these settings of `etcdBackup`, and a cluster with one worker. */
 export async function startBackupSite(
   size: number,
   settings: object,
   real?: RealKubernetes,
-  serverOptions: Pick<ServerProcessOptions, "program"> = {},
+  { talos = TALOS_VERSION, upgrade = "1.13.9", ...serverOptions }: BackupSiteOptions = {},
 ): Promise<BackupSite> {
   await using cleanup = new AsyncDisposableStack();
   const { server, state, world, startMachine } = await startSite(cleanup, 0, {
     ...serverOptions,
-    versions: { [TALOS_VERSION]: KUBERNETES, "1.13.9": KUBERNETES },
+    versions: { [talos]: KUBERNETES, [upgrade]: KUBERNETES },
+    machine: { talosVersion: `v${talos}` },
     settings: { etcdBackup: settings },
     world: createWorld(Date.now, real),
   });
@@ -107,7 +115,13 @@ export async function startBackupSite(
       );
     });
   for (const { uuid } of [worker, ...controlPlanes]) await untilInventoried(state, uuid);
-  await createCluster(state, controlPlanes.map(({ uuid }) => uuid), [worker.uuid]);
+  await createCluster(
+    state,
+    controlPlanes.map(({ uuid }) => uuid),
+    [worker.uuid],
+    undefined,
+    talos,
+  );
   await createResource(state, ClusterMaintenance, CLUSTER, { controlPlaneWatch: "0s" });
   await until("the cluster is ready", () => isReady(state));
   const started = cleanup.move();

@@ -11,7 +11,13 @@ import { replacementsOf } from "./replacements.ts";
 import { type StabilityCheck } from "../../rollout/gate/preflight.ts";
 
 /** A machine can take over although it fails these checks, for example for an extension service. */
-const NOT_VITAL: readonly Check[] = ["services", "static-pods", "talos", "kubelet-config"];
+const NOT_VITAL: readonly Check[] = [
+  "services",
+  "static-pods",
+  "talos",
+  "kubelet-config",
+  "etcd-config",
+];
 
 /** How many replacements are checked in one reconciliation. */
 const BATCH = 16;

@@ -5,7 +5,7 @@ import { fakeResource, type SpecInit } from "../../../lib/cosi/testing.ts";
 import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { answerRequest, type RequestFacts } from "./recovery_answer.ts";
-import type { SurveyedMachine } from "./survey.ts";
+import type { ReachableMachine, SurveyedMachine } from "./survey.ts";
 
 /** Machines a, b, c…: a state, or the raft index of a member, negative where it has a quorum. */
 type Planes = readonly (SurveyedMachine["state"] | number)[];
@@ -15,10 +15,12 @@ function ask(
   request: SpecInit<typeof EtcdRecovery>,
   more: Partial<RequestFacts> = {},
   members: bigint[] = [],
+  reported: Pick<ReachableMachine, "talosVersion" | "hasMembershipStatus"> = {},
 ) {
   const seen = planes.map((state, at): SurveyedMachine => {
     const id = "abcde".charAt(at);
     const listed = {
+      ...reported,
       id,
       sinceMs: 0,
       isLeaving: false,
@@ -90,4 +92,19 @@ Deno.test("answerRequest() names the pinned volumes of the control planes that i
   const volumes = new Map([..."abc"].map((id) => [id, `pv-${id}`]));
   const { steps } = ask([5, "empty", "away"], { without: ["c"] }, { volumes }).answer;
   deepStrictEqual(steps.filter((step) => step.startsWith("pv-")), ["pv-a", "pv-c"]);
+});
+
+Deno.test("answerRequest() wipes nothing unless the steps after the wipe are known to work", () => {
+  const problemsOf = (planes: Planes, talosVersion: string, hasMembershipStatus: boolean) =>
+    ask(planes, { snapshot: "backup" }, {}, [], { talosVersion, hasMembershipStatus })
+      .answer.problems.join();
+  match(problemsOf([-5], "v1.99.0", true), /a runs Talos v1\.99\.0.*talosctl bootstrap/);
+  match(problemsOf(["empty", 5], "v1.99.0", true), /talosctl bootstrap/);
+  match(problemsOf([-5], "v1.15.0", false), /a reports no EtcdMembershipStatus.*talosctl/);
+  const accepted = [
+    problemsOf(["empty", "empty"], "v1.99.0", true),
+    problemsOf([-5], "v1.15.9", true),
+    problemsOf([-5], "v1.14.0", false),
+  ];
+  deepStrictEqual(accepted, ["", "", ""]);
 });

@@ -74,3 +74,21 @@ Deno.test("a restore continues from a status of release 0.2.0, which has no step
   deepStrictEqual(plan(joining, [1, "empty", "data"]), "admit c");
   deepStrictEqual(plan({ ...joining, phase: Phase.DONE }, [2, 2, "data"]), "admit c");
 });
+
+Deno.test("an accepted restore is abandoned before its first wipe if Talos is unknown", () => {
+  const machine = {
+    id: "a",
+    sinceMs: 0,
+    isLeaving: false,
+    knownMember: 0n,
+    target: {} as TalosTarget,
+  };
+  const nextPhase = (phase: Phase, state: "data" | "empty", talosVersion: string) =>
+    planRecovery(create(RunSchema, { phase, snapshot: "backup" }), [
+      { ...machine, state, talosVersion, hasMembershipStatus: true },
+    ], NOW_MS).spec.phase;
+  deepStrictEqual(nextPhase(Phase.SAVING, "data", "v1.99.0"), Phase.ABANDONED);
+  deepStrictEqual(nextPhase(Phase.SAVING, "data", "v1.15.0"), Phase.WIPING);
+  // A restore that has wiped already can only go on.
+  deepStrictEqual(nextPhase(Phase.WIPING, "empty", "v1.99.0"), Phase.RESTORING);
+});

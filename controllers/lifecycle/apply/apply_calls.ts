@@ -94,6 +94,7 @@ export async function apply(
         : willReboot
         ? await check.clear(target, signal)
         : undefined;
+      if (!willReboot) await facts.check?.clear(target, signal);
       const effect = await talos.applyConfiguration(target, config, { signal, mayReboot });
       if (effect === "reboots") return;
     }

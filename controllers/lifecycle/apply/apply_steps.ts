@@ -47,7 +47,7 @@ export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
   /** The drain before a change that needs no reboot, and the decision of the drain rule. */
   readonly inPlaceDrain?: "canary" | "inPlace" | undefined;
   readonly replicas?: NodeDrain | undefined;
-  /** Set before a call that reboots the machine. */
+  /** Set before a call that reboots the machine, or may restart its etcd member. */
   readonly check?: FinalCheck | undefined;
   /** Set if that check refuses a drained machine, or if the machine must return its slot. */
   readonly refusal?: Reason | undefined;

@@ -90,6 +90,7 @@ import {
 } from "./running_config.ts";
 import { ETCD_JOIN_SOURCES, findEtcdJoinWait } from "./etcd_join.ts";
 import { ETCD_LOSS_SOURCES, findEtcdLoss } from "./etcd_loss.ts";
+import { checkEtcdRestart } from "./etcd_restart.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import {
   FINAL_CHECK_SOURCES,
@@ -256,6 +257,7 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
         case "try":
           return await tryConfig(ports.talos, action, facts, signal);
         case "trial":
+          if (!action.isNetworkAlone) await facts.check?.clear(action.target, signal);
           return await applyInTryMode(ports.talos, action, signal);
         case "addresses":
           return await updateAddresses(ports.talos, action, facts, signal);
@@ -313,8 +315,8 @@ export function planClusterMachineConfigStatus(
 }
 
 /**
- * Runs the risk check, the final check before a call that reboots the machine, and reads the verdict
- * on a machine that was changed and gets no further call now.
+ * Runs the risk check, the final check before a call that reboots the machine or restarts etcd, and
+ * reads the verdict on a machine that was changed and gets no further call now.
  */
 async function checkHealth(
   ports: FinalCheckPorts,
@@ -331,9 +333,12 @@ async function checkHealth(
     inputs.admission.canaryWait === undefined;
   const { disruptionTicket: operationId, preRebootBootId, trial, applyingSha256 } = current.spec;
   const intent = { operation: "reboot", purpose: DisruptionPurpose.CONFIG, operationId } as const;
-  const check = applyingSha256 !== "" && preRebootBootId !== "" && (trial || isApplying)
+  const isCallDue = applyingSha256 !== "" && (trial !== undefined || isApplying);
+  const check = !isCallDue
+    ? undefined
+    : preRebootBootId !== ""
     ? await runFinalCheck(machine, intent, { ports, reader, signal })
-    : undefined;
+    : await checkEtcdRestart(machine, inputs, { ports, reader, signal });
   // A machine that waits for its budget slot or its drain keeps its rollout slot.
   const refusal = !isApplying || trial
     ? undefined

@@ -71,7 +71,7 @@ Deno.test("a request that was stored before the server knew the cluster rotates 
 Deno.test("a request is refused for good if a machine has an unknown Talos, and blocks no other", async () => {
   await using harness = start();
   await createCluster(harness);
-  const before = (await harness.eventually(ClusterSecret, "c")).spec.data;
+  const before = (await harness.eventually(ClusterSecret, "c")).spec;
   const labels = { [LABEL_CLUSTER]: "c" };
   await harness.create(ClusterMachineConfigStatus, "m", { talosVersion: "v1.99.0" }, { labels });
   await harness.create(RotateTalosCA, "c", {});
@@ -83,11 +83,15 @@ Deno.test("a request is refused for good if a machine has an unknown Talos, and 
   deepStrictEqual([spec.phase, spec.status], [0, ""]);
   await harness.update(ClusterMachineConfigStatus, "m", { talosVersion: "v1.15.0" }, { labels });
   await harness.create(RotateKubernetesCA, "c", {});
-  await harness.eventually(ClusterSecret, "c", ({ spec }) => ok(spec.data.join() !== before.join()));
+  await harness.eventually(
+    ClusterSecret,
+    "c",
+    ({ spec }) => ok(spec.data.join() !== before.data.join()),
+  );
   await harness.eventually(SecretRotation, "c", ({ spec }) => strictEqual(spec.phase, 0));
   await harness.settled();
   const { certs } = bundleOfSecrets((await harness.eventually(ClusterSecret, "c")).spec);
-  strictEqual(certs.os.crt, bundleOfSecrets({ data: before }).certs.os.crt);
+  strictEqual(certs.os.crt, bundleOfSecrets(before).certs.os.crt);
   strictEqual((await harness.eventually(ClusterSecretsRotationStatus, "c")).spec.error, "");
 });
 

@@ -139,8 +139,9 @@ export function machineDiagnosisController(ports: HealthPorts & LogPorts): Contr
         return { found: undefined, retryAfterMs };
       }
       const component = componentOfCheck(findings.find((each) => !each.isInconclusive)?.check);
-      // A service that has not started has no log. Talos says what it waits for.
-      const services = spec.stage === Stage.BOOTING && component !== ""
+      // A service that has not started has no log. Talos says what it waits for. From 1.15 on, the
+      // boot ends without etcd.
+      const services = spec.stage === Stage.BOOTING && component !== "" || component === "etcd"
         ? await orNothing(
           ports.talos.readComponents(target, false, { signal, withPendingServices: true }),
           signal,

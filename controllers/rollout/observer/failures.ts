@@ -68,6 +68,7 @@ const LOGS: Readonly<Partial<Record<Check | "container" | "pull", string>>> = {
   "node": "kubelet",
   "node-lease": "kubelet",
   "etcd": "etcd",
+  "etcd-config": "controller-runtime",
   "kubelet-config": "controller-runtime",
   "static-pod-config": "controller-runtime",
   "kube-apiserver": "kube-apiserver",

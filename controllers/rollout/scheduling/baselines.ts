@@ -6,7 +6,8 @@ import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni
 import { selectForBaseline } from "./canary.ts";
 import { type Checking, findById, type SlotInputs } from "./slot_inputs.ts";
 import { candidatesOf, type SlotFacts } from "./slot_queue.ts";
-import { ETCD_DOWN_MS } from "../../safety/timers.ts";
+import { hasEtcdControllers } from "../../../resources/talos/minors.ts";
+import { BROKEN_MS, ETCD_DOWN_MS } from "../../safety/timers.ts";
 import { instantMs, writtenMs } from "../../../lib/cosi/resource.ts";
 import {
   type MachineObservationSpec,
@@ -60,9 +61,19 @@ function awaitsVerdict(
     !isFailureSettled(observation, { nowMs });
 }
 
-/** etcd may start later than a short stabilization period ends, and must not be tolerated then. */
-function isStarting(id: string, { etcd, nowMs }: SlotFacts, { summaries }: SlotInputs): boolean {
+/**
+ * etcd may start later than a short stabilization period ends, and must not be tolerated then. From
+ * Talos 1.15 on, it also starts after the boot has ended, and again for new settings.
+ */
+function isStarting(
+  id: string,
+  { etcd, nowMs }: SlotFacts,
+  { summaries, statuses }: SlotInputs,
+): boolean {
   const status = findById(summaries, id);
-  return etcd !== undefined && status?.spec.stage === Stage.BOOTING &&
-    Math.abs(nowMs - writtenMs(status.metadata)) < ETCD_DOWN_MS;
+  if (etcd === undefined || status === undefined) return false;
+  const { stage, unreadySince } = status.spec;
+  if (stage === Stage.BOOTING) return Math.abs(nowMs - writtenMs(status.metadata)) < ETCD_DOWN_MS;
+  return stage === Stage.RUNNING && Math.abs(nowMs - instantMs(unreadySince)) < BROKEN_MS &&
+    hasEtcdControllers(findById(statuses, id)?.spec.talosVersion ?? "");
 }

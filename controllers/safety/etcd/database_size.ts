@@ -8,6 +8,7 @@ import type {
   EtcdDefragmentationResult,
 } from "../../../proto/gen/batuta/etcd_database_pb.ts";
 import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { hasEtcdControllers } from "../../../resources/talos/minors.ts";
 import { etcdSettingsOf } from "../../../talos/config/documents.ts";
 import { documentsOf } from "../../config/config_text.ts";
 
@@ -61,15 +62,18 @@ export function gainsEnough(sizes: Sizes): boolean {
 }
 
 /**
- * The quota with which a member runs. Talos does not report it, and restarts etcd only at a boot,
- * so the configuration is read once in each boot.
+ * The quota with which a member runs. Up to 1.14, Talos restarts etcd only at a boot, so the
+ * configuration is read once in each boot.
  */
 export function runningQuotaOf(
   boot: string,
   known: Pick<EtcdDatabase, "quotaBytes" | "boot"> | undefined,
   applied: Resource<typeof ClusterMachineConfigStatus> | undefined,
 ): Pick<EtcdDatabase, "quotaBytes" | "boot"> {
-  if (known?.boot && known.boot === boot) return { quotaBytes: known.quotaBytes, boot };
+  const followsConfig = hasEtcdControllers(applied?.spec.talosVersion ?? "");
+  if (!followsConfig && known?.boot && known.boot === boot) {
+    return { quotaBytes: known.quotaBytes, boot };
+  }
   const { redactedCurrentMachineConfig: config = "", applyingSha256 = "" } = applied?.spec ?? {};
   // The machine may have booted with a configuration that it has not confirmed yet.
   const isSettled = config !== "" && applyingSha256 === "";

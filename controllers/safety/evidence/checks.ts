@@ -25,6 +25,7 @@ export const TOLERABLE_CHECKS = [
   "kubelet",
   "kubelet-config",
   "etcd",
+  "etcd-config",
   "static-pod-config",
   "kube-apiserver",
   "kube-apiserver-readyz",
@@ -165,6 +166,7 @@ export function evaluate(evidence: Evidence): Observation {
     }),
     instances: {
       kubelet: `${components.kubelet?.startedMs} ${components.kubeletSpec?.updatedMs}`,
+      ...components.etcdProcess && { etcd: String(components.etcdProcess.startedMs) },
       ...Object.fromEntries(pods),
     },
     heartbeat: known?.renewTime,
@@ -278,7 +280,7 @@ function nodeFailures(
 }
 
 function controlPlaneFailures(
-  { staticPods, podFiles }: MachineComponents,
+  { staticPods, podFiles, etcdProcess }: MachineComponents,
   { etcd, node, readyz }: Evidence,
 ) {
   const apiServer = staticPods.find(({ name }) => name === "kube-apiserver");
@@ -293,6 +295,9 @@ function controlPlaneFailures(
   return {
     ...Object.fromEntries(pods),
     "etcd": etcdFailure(etcd),
+    "etcd-config": etcdProcess?.missingSettings.length
+      ? `etcd has not restarted with ${etcdProcess.missingSettings.join(", ")}`
+      : undefined,
     "static-pod-config": podFiles?.rendered === podFiles?.wanted
       ? undefined
       : "Talos cannot render the audit policy, or the admission, authorization or scheduler " +

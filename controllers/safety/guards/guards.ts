@@ -55,6 +55,11 @@ export const OPERATIONS = {
     always: ["lock", "pause", "turn"],
     unlessBroken: ["restore", ...ADMISSION, "budget", "drain"],
   },
+  restartEtcd: {
+    title: "Patch that restarts a working etcd member without a reboot (Talos 1.15)",
+    always: ["lock", "pause", "turn", "quorum"],
+    unlessBroken: [],
+  },
   repair: {
     title: "Reboot by auto-repair",
     always: ["lock", "pause", "restore", "turn", "window", "quorum"],

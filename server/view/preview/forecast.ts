@@ -28,6 +28,7 @@ import { assessPredictions, type PredictedRisk } from "./risks.ts";
 import { predictUntested, predictVerification } from "./verification.ts";
 import { tryNewHookJobs } from "./hook_jobs.ts";
 import { predictProbeAdmission } from "./probe_admission.ts";
+import { predictEtcdRestarts } from "./etcd_restarts.ts";
 import { predictRollout } from "./rollout.ts";
 import { predictUpgradeRisks } from "./upgrade_risks.ts";
 import { predictMaintenanceEffects } from "./maintenance.ts";
@@ -283,5 +284,6 @@ async function predictConfigEffects(
       Weight.RESTART,
       (machines) => `Reconfigures ${machines} without a reboot`,
     ),
+    ...predictEtcdRestarts(context, answered),
   ];
 }

@@ -14,7 +14,11 @@ import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { counted } from "./context.ts";
 
 /** The warning for a machine set of control planes; `undefined` if etcd can spare a member. */
-export function quorumWarning(state: StateView, set: string): string | undefined {
+export function quorumWarning(
+  state: StateView,
+  set: string,
+  action: "reboots" | "restarts etcd" = "reboots",
+): string | undefined {
   const members = listResources(state, ClusterMachineStatus, { [LABEL_MACHINE_SET]: set })
     .filter(isEtcdMember);
   const healthy = members.filter((member) => etcdFaultOf(member) === "").length;
@@ -23,9 +27,9 @@ export function quorumWarning(state: StateView, set: string): string | undefined
     const finding = unknown > 0 && healthy + unknown === members.length
       ? `The health of ${unknown} of ${members.length} etcd members is not known yet`
       : `etcd has ${healthy} of ${members.length} members healthy`;
-    return `${finding}: no healthy control plane reboots until etcd can keep its quorum without it.`;
+    return `${finding}: no healthy control plane ${action} until etcd can keep its quorum without it.`;
   }
   if (members.length === 0 || members.length > 2) return undefined;
   const size = counted(members, "member");
-  return `etcd has only ${size}: the Kubernetes API is unavailable while a control plane reboots.`;
+  return `etcd has only ${size}: the Kubernetes API is unavailable while a control plane ${action}.`;
 }

@@ -62,7 +62,7 @@ function joinPosition(member: Member | undefined, isBootstrapped: boolean): Posi
   if (stage !== Stage.BOOTING && stage !== Stage.RUNNING) {
     return at(BOOTING, "starting the installed system");
   }
-  // A control plane stays in Talos's stage "booting" until its etcd member runs.
+  // Up to Talos 1.14, a control plane stays in the stage "booting" until its etcd member runs.
   if (isControlPlane(member) && !hasHealthyEtcd(member)) {
     return at(ETCD, isBootstrapped ? "starting the member" : "waiting for the bootstrap");
   }

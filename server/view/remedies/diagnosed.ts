@@ -7,6 +7,8 @@ import { sh } from "../../../lib/base/shell.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineDiagnosisSpec_Cause as Cause } from "../../../proto/gen/batuta/incident_pb.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { hasEtcdControllers } from "../../../resources/talos/minors.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { ANNOTATION_WAS_READY, LABEL_CLUSTER } from "../../../resources/labels.ts";
@@ -51,7 +53,7 @@ export function adviseDiagnosed(situation: Situation): Diagnosed {
   const failures = listFailures(situation);
   const isSuspected = failures.length > 0 && undoSuspects(situation).length > 0;
   const withoutEtcd = failures.filter(({ component }) => component === "etcd")
-    .flatMap(({ machines }) => machines).filter((machine) => isStuckInBoot(situation, machine));
+    .flatMap(({ machines }) => machines).filter((machine) => isEtcdStuck(situation, machine));
   return {
     remedies: [
       ...failures.flatMap((failure) =>
@@ -83,6 +85,14 @@ function listFailures({ reader, cluster, machines }: Situation): Failure[] {
 function isStuckInBoot({ reader }: Situation, { id, cause }: Row): boolean {
   return cause?.severity === "actionRequired" &&
     peekResource(reader, ClusterMachineStatus, id)?.spec.stage === Stage.BOOTING;
+}
+
+/** From Talos 1.15 on, the boot ends without etcd, and Talos keeps starting it by itself. */
+function isEtcdStuck(situation: Situation, machine: Row): boolean {
+  const applied = peekResource(situation.reader, ClusterMachineConfigStatus, machine.id);
+  return hasEtcdControllers(applied?.spec.talosVersion ?? "")
+    ? machine.cause?.severity === "actionRequired"
+    : isStuckInBoot(situation, machine);
 }
 
 /** For a boot that waits for a service that the health checks do not cover. */

@@ -102,6 +102,8 @@ Deno.test("Talos 1.15 restarts etcd for its settings and its name, and needs no 
     etcd("advertisedSubnets: [10.0.0.0/8]"),
     etcd("ca: {crt: eA==}"),
     machine("network: {hostname: a}"),
+    other("EtcdMemberConfig, extraArgs: {a: b}"),
+    other("EtcdCAConfig, acceptedCAs: [a]"),
   ];
   for (const config of [...restarting, machine("sysctls: {a: b}")]) {
     const changes = changedSettings(NONE, config);

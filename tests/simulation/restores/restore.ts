@@ -15,7 +15,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import type { SimulationResult } from "../simulation.ts";
-import { BOOTSTRAP, startCluster } from "../world/cluster.ts";
+import { BOOTSTRAP, LAYOUT, startCluster } from "../world/cluster.ts";
 import { MINUTE_MS, type RolloutSite } from "../world/site.ts";
 import { CLUSTER, setOf } from "../world/world.ts";
 import {
@@ -43,7 +43,8 @@ interface User {
 /** Runs one seed, with faults for this many steps. */
 export async function simulateRestore(seed: number, steps = 80): Promise<SimulationResult> {
   const controlPlanes = [1, 3, 3, 5][seed % 4] ?? 3;
-  await using site = await startCluster({ seed, controlPlanes, workers: 1, prepare });
+  const talos = seed % 8 < 4 ? LAYOUT.talos : "1.15.0";
+  await using site = await startCluster({ seed, controlPlanes, workers: 1, talos, prepare });
   const { world, controlPlanes: planes, world: { chance, etcd: old } } = site;
   judgeRestore(site, old);
   Object.assign(old, { isStrict: false, content: CONTENT.first });

@@ -40,6 +40,8 @@ export function rowOf(
     case "cordon":
     case "evict":
       return cause === "drain" ? cause : undefined;
+    case "restart etcd":
+      return "restartEtcd";
     case "shut down":
       return "shutdown";
     case "install":

@@ -223,7 +223,8 @@ export class Oracle {
     report("identity", isFinal && world.isInDoubt(machine) && "another machine has its node token");
     if (this.#user.isDeletingCluster) return;
     report("membership", isFinal && this.#user.isStaying(machine) && "it is to stay");
-    report("quorum", (goesDown || isFinal) && this.#findQuorumLoss(action, machine));
+    const stopsEtcd = goesDown || isFinal || action === "restart etcd";
+    report("quorum", stopsEtcd && this.#findQuorumLoss(action, machine));
     if (!isReleased) {
       const isChecked = goesDown || isFinal || action === "install";
       const hold = this.#user.findHold(action, machine, sentMs - (isChecked ? 0 : UNSEEN_MS));

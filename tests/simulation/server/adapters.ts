@@ -24,6 +24,7 @@ import {
   LABEL_CLUSTER,
   LABEL_CONNECTED,
   LABEL_READY_TO_USE,
+  LABEL_TALOS_VERSION,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine as MachineResource, MachineStatus } from "../../../resources/machine/machine.ts";
@@ -153,6 +154,7 @@ export class Adapters {
       },
       labels: {
         ...machine.isProvided ? machine.origin : machine.labels,
+        [LABEL_TALOS_VERSION]: talosVersion,
         ...isConnected && { [LABEL_CONNECTED]: "" },
         ...labels ?? (isFree ? { [LABEL_AVAILABLE]: "", [LABEL_READY_TO_USE]: "" } : {}),
       },

@@ -151,7 +151,12 @@ export function restorePorts(network: Network): BackupPorts {
     yield Uint8Array.of(etcd.content);
   };
   const etcdDisk: EtcdDiskApi = {
-    inspect: (target) => read(target, inspect),
+    inspect: (target) =>
+      read(target, (machine) => ({
+        ...inspect(machine),
+        talosVersion: `v${machine.version}`,
+        hasMembershipStatus: machine.components?.hasEtcdControllers === true,
+      })),
     snapshot,
     copy: snapshot,
     restartKubelet: (target) => write(target, () => {}),

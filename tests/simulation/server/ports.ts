@@ -132,6 +132,9 @@ function talosPort(
         const [before, after] = [machine.config, configOf(data)];
         if (before === undefined || !needsReboot(before, after)) {
           oracle.judge("configure", machine, sentMs);
+          if (machine.components?.restartsEtcdFor(after.settings.flags.etcd)) {
+            oracle.judge("restart etcd", machine, sentMs);
+          }
         } else if (options?.mayReboot === undefined) throw NEEDS_REBOOT;
         else oracle.judge("reboot", machine, sentMs, " for a patch");
         oracle.judgeConfiguration(machine, after);

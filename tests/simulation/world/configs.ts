@@ -7,6 +7,7 @@ import { asText, asTree, asTrees, valueAt } from "../../../adapters/kubernetes/o
 import {
   caCertificatesOf,
   type ConfigDocument,
+  etcdSettingsOf,
   parseDocuments,
   trustedKubernetesCas,
 } from "../../../talos/config/documents.ts";
@@ -51,7 +52,10 @@ export function parseConfig(data: Uint8Array): Config {
   const ofCluster = documents.find(({ kind }) => kind === "KubeClusterConfig");
   const at = (path: string): unknown => valueAt(main, ...path.split("."));
   const flagOf = (path: string, fallback = "v: 0"): string => {
-    const flags = Object.entries(asTree(at(`${path}.extraArgs`))).map((entry) => entry.join(": "));
+    const args = path === "cluster.etcd"
+      ? etcdSettingsOf(documents).extraArgs
+      : asTree(at(`${path}.extraArgs`));
+    const flags = Object.entries(args).map((entry) => entry.join(": "));
     return flags.find((flag) => flag.startsWith("no-such-flag")) ?? flags.at(-1) ?? fallback;
   };
   const isControlPlane = at("machine.type") === "controlplane";

@@ -3,6 +3,7 @@
 /** A simulated machine: it joins, reboots, upgrades, fails and is wiped. @module */
 
 import { admits } from "../../../lab/network/firewall.ts";
+import { hasEtcdControllers } from "../../../lab/versions.ts";
 import type { Chance } from "../chance.ts";
 import { type Etcd, etcdOf, type Member } from "./etcd.ts";
 import { Components, type Flags } from "../components.ts";
@@ -45,6 +46,7 @@ export type Action =
   | "install"
   | "reboot"
   | "remove member"
+  | "restart etcd"
   | "restart pod"
   | "shut down"
   | "wipe";
@@ -335,10 +337,16 @@ export class Machine {
     // The boot loader falls back from a version that crashes.
     this.version = this.installed = this.installed === CRASHING ? this.version : this.installed;
     this.schematic = this.installedSchematic;
+    const hasControllers = hasEtcdControllers(this.version);
+    // Talos 1.15 discards the data of an interrupted learner.
+    if (hasControllers && this.isMember && this.member?.isLearner && this.etcd?.hasQuorum) {
+      this.etcd.remove(this.member.id);
+    }
     // A machine that has left etcd joins again after its next boot.
     if (!this.isMember) this.member = undefined;
     const [flags, nowMs] = [this.#flagsOf(this.config), clock.nowMs()];
     this.components ??= new Components(this.nodeName, this.isControlPlane, flags, chance, nowMs);
+    this.components.hasEtcdControllers = hasControllers;
     this.components.apply(flags, nowMs, this.config);
     this.components.startsPods = this.config.effects.podError === undefined;
     this.bootError = this.config.effects.bootError;
@@ -350,7 +358,8 @@ export class Machine {
     const { clock } = this.#around;
     const { isIsolated, member, etcd } = this;
     const hasQuorum = member?.isRunning === true && !member.isLearner && etcd?.hasQuorum === true;
-    this.components?.advance(clock.nowMs(), { hasApi, hasQuorum, isIsolated });
+    const isLearner = member?.isLearner === true;
+    this.components?.advance(clock.nowMs(), { hasApi, hasQuorum, isIsolated, isLearner });
     if (clock.nowMs() >= (this.#next?.atMs ?? Infinity)) this.#next?.run();
     if (this.#trial !== undefined && clock.nowMs() >= this.#trial.endsMs) {
       this.apply(this.#trial.stored);
@@ -367,7 +376,7 @@ export class Machine {
       const isConnected = !isIsolated && this.hasEtcdPeers;
       member.isRunning = this.isMember && isConnected && this.components?.runsEtcd === true;
       member.isLearner &&= !(member.isRunning && etcd?.hasQuorum && chance.happens(0.3));
-    } else if (this.stage === "booting" && !isIsolated) {
+    } else if ((this.stage === "booting" || this.stage === "running") && !isIsolated) {
       this.member = findEtcd(this)?.add(this.hostname, this.address, true);
       if (this.member !== undefined) this.member.isRunning = false;
     }

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Changes for which Talos 1.15 restarts etcd at once, and reboots nothing. @module */
+
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import type { Fixture } from "../world/fixture.ts";
+import type { Machine } from "../world/machine.ts";
+import { MINUTE_MS } from "../world/site.ts";
+import { CLUSTER, labelsOf, setOf } from "../world/world.ts";
+import {
+  expectOutput,
+  has,
+  listReached,
+  scenario,
+  settle,
+  untilRolledBack,
+  wrapPorts,
+} from "./scenario.ts";
+
+const ON_1_15 = { talos: "1.15.0", controlPlanes: 3, workers: 1 };
+const GOOD = "election-timeout";
+const BAD = "no-such-flag";
+
+function patchOf({ site }: Fixture, flag: string): string {
+  const args = `extraArgs: {${flag}: "2000"}`;
+  return site.controlPlanes.some(has("kind: EtcdMemberConfig"))
+    ? `{apiVersion: v1alpha1, kind: EtcdMemberConfig, ${args}}`
+    : `cluster: {etcd: {${args}}}`;
+}
+
+function setFlag(fixture: Fixture, flag: string): Promise<void> {
+  const spec = { data: patchOf(fixture, flag) };
+  return fixture.site.user.put(ConfigPatch, "etcd", { spec, labels: labelsOf(true) });
+}
+
+function keepQuorum({ site, world }: Fixture): void {
+  site.onStep.push(() => site.expect("etcd keeps its quorum", world.etcd.hasQuorum));
+}
+
+function expectNoReboot({ site }: Fixture): void {
+  site.expect("nothing reboots", site.calls.all.every(({ action }) => action !== "reboot"));
+}
+
+scenario("an etcd flag restarts one member at a time, whatever the strategy", async (fixture) => {
+  const { site, world } = fixture;
+  keepQuorum(fixture);
+  await site.user.setBudget("unlimited");
+  await site.user.edit(ClusterMaintenance, CLUSTER, { controlPlaneWatch: "0s" });
+  await site.user.edit(MachineSet, setOf(true), {
+    updateStrategy: 0,
+    updateStrategyConfig: { rolling: { maxParallelism: 3 } },
+  });
+  site.calls.listeners.push(({ action }) =>
+    site.expect(
+      "all members run before the next restart",
+      action !== "restart etcd" || world.etcd.members.every(({ isRunning }) => isRunning),
+    )
+  );
+  await expectOutput(
+    fixture,
+    `patch create etcd --cluster ${CLUSTER} --set control-planes --file FILE --now`,
+    /Restarts etcd on 3 control planes for the change of \S+extraArgs, one member at a time/,
+    { file: patchOf(fixture, GOOD) },
+  );
+  await settle(fixture, "all have the flag", () => site.controlPlanes.every(has(GOOD)));
+  const restarts = site.calls.all.filter(({ action }) => action === "restart etcd");
+  site.expect("each member restarts once", restarts.length === 3);
+  expectNoReboot(fixture);
+}, ON_1_15);
+
+for (const controlPlanes of [1, 2, 3]) {
+  scenario(
+    `a flag that breaks etcd stops at one of ${controlPlanes}, and is rolled back`,
+    async (fixture) => {
+      const { site, world } = fixture;
+      if (controlPlanes === 3) keepQuorum(fixture);
+      await setFlag(fixture, BAD);
+      await untilRolledBack(fixture, /etcd keeps exiting/);
+      await site.until("all members run", () => world.etcd.members.every((each) => each.isRunning));
+      await site.pass(3 * MINUTE_MS);
+      site.expect("one member got the flag", listReached(fixture, BAD).length === 1);
+      expectNoReboot(fixture);
+    },
+    { ...ON_1_15, controlPlanes },
+  );
+}
+
+scenario("a member that fails after the slot was assigned holds the restart", async (fixture) => {
+  const { site, world } = fixture;
+  keepQuorum(fixture);
+  let lost: Machine | undefined;
+  // The dry run follows the scheduler's check of etcd, and precedes the change.
+  await wrapPorts(fixture, (ports) => ({
+    ...ports,
+    talos: {
+      ...ports.talos,
+      tryConfiguration(target, ...rest) {
+        if (lost === undefined) {
+          lost = site.controlPlanes.find(({ id }) => id !== target.machineId);
+          lost?.shutDown();
+          lost?.cutPower(Infinity);
+        }
+        return ports.talos.tryConfiguration(target, ...rest);
+      },
+    },
+  }));
+  await setFlag(fixture, GOOD);
+  await site.until("a member is lost", () => lost !== undefined);
+  await site.keeps(
+    "no member restarts",
+    () => listReached(fixture, GOOD).length === 0,
+    5 * MINUTE_MS,
+  );
+  site.expect("the wait names the quorum", site.waitCodes.includes("EtcdQuorumAtRisk"));
+  lost?.switchOn();
+  await settle(fixture, "all have the flag", () => site.controlPlanes.every(has(GOOD)));
+  site.expect("all members run", world.etcd.members.every(({ isRunning }) => isRunning));
+}, ON_1_15);
