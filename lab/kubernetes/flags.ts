@@ -4,32 +4,27 @@
 
 import { parseRelease } from "../../lib/lang/version.ts";
 import { isRecentTalos } from "../versions.ts";
-import {
-  API_SERVER_FLAGS,
-  CONTROLLER_MANAGER_FLAGS,
-  ETCD_FLAGS,
-  KUBELET_FLAGS,
-  SCHEDULER_FLAGS,
-} from "../../talos/config/flag_names.ts";
-
-const FLAGS = {
-  "kube-apiserver": API_SERVER_FLAGS,
-  "kube-controller-manager": CONTROLLER_MANAGER_FLAGS,
-  "kube-scheduler": SCHEDULER_FLAGS,
-  kubelet: KUBELET_FLAGS,
-  etcd: ETCD_FLAGS,
-} as const;
+import { ETCD_FLAGS } from "../../talos/config/flag_names.ts";
+import { type FlagComponent, hasFlag } from "../../talos/config/flag_versions.ts";
 
 /** A program whose flags are checked. */
-export type Program = keyof typeof FLAGS;
+export type Program = FlagComponent | "etcd";
 
-/** The first minor version without a flag, for flags that not all versions have. */
-const REMOVED_IN: Readonly<Partial<Record<Program, Readonly<Record<string, number>>>>> = {
-  "kube-apiserver": { "cloud-config": 33, "cloud-provider": 33 },
-  kubelet: { "cloud-config": 34, "pod-infra-container-image": 35 },
-};
+/** Two flags stand for all whose values a program parses. */
+function valueError(name: string, value: string): string | undefined {
+  if (name === "max-pods" && !/^[+-]?\d+$/.test(value)) {
+    return `strconv.ParseInt: parsing "${value}": invalid syntax`;
+  }
+  return name === "log-flush-frequency" && !/^(?:0|(?:[\d.]+(?:[nuµm]?s|[mh]))+)$/.test(value)
+    ? `time: invalid duration "${value}"`
+    : undefined;
+}
 
-/** The error with which a program of this version rejects its flags; `undefined` when it starts. */
+/**
+ * The error with which a program of this version rejects its flags; `undefined` when it starts.
+ *
+ * @param flags Each is `NAME` or `NAME=VALUE`.
+ */
 export function flagError(
   program: Program,
   version: string,
@@ -37,13 +32,14 @@ export function flagError(
 ): string | undefined {
   const minor = parseRelease(version)?.minor ?? 34;
   for (const flag of flags) {
-    // Kubernetes reads an underscore as a dash.
-    const name = program === "etcd" ? flag : flag.replaceAll("_", "-");
-    const removedIn = REMOVED_IN[program]?.[name];
-    if (typeof removedIn === "number" ? minor < removedIn : FLAGS[program].has(name)) continue;
-    return program === "etcd"
-      ? `flag provided but not defined: -${flag}`
-      : `Error: unknown flag: --${flag}`;
+    const [name = "", value = "0"] = flag.split("=");
+    if (program === "etcd") {
+      if (ETCD_FLAGS.has(name)) continue;
+      return `flag provided but not defined: -${name}`;
+    }
+    if (!hasFlag(program, minor, name)) return `Error: unknown flag: --${name}`;
+    const error = valueError(name, value);
+    if (error) return `Error: invalid argument "${value}" for "--${name}" flag: ${error}`;
   }
   return undefined;
 }
@@ -69,6 +65,7 @@ export function denialOf(
 ): string | undefined {
   const denied = DENIED[program].split(/\s+/);
   if (program === "kube-apiserver" && isRecentTalos(talosVersion)) denied.push("tls-min-version");
-  const flag = [...flags].find((each) => denied.includes(each));
+  const flag = [...flags].map((each) => each.replace(/=.*/s, ""))
+    .find((name) => denied.includes(name));
   return flag && `extra arg "${flag}" is not allowed`;
 }

@@ -9,6 +9,7 @@ Deno.test("flagError() names the first flag that a version does not have", () =>
   assert.equal(flagError("kubelet", "v1.34.1", flags), undefined);
   assert.match(flagError("kubelet", "v1.35.0", flags) ?? "", /unknown flag: --pod-infra/);
   assert.match(flagError("kube-scheduler", "v1.34.1", flags) ?? "", /unknown flag: --max_pods/);
+  assert.match(flagError("kubelet", "v1.34.1", ["max-pods=1k"]) ?? "", /invalid argument "1k"/);
   assert.match(flagError("etcd", "3.6.5", ["constructor"]) ?? "", /not defined: -constructor/);
 });
 

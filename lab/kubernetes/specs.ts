@@ -102,7 +102,7 @@ function renderKubeletSpec(boot: Boot): void {
   const { endpoint, bootstrapToken } = boot.config?.facts ?? {};
   const spec = {
     image,
-    flags: [...flags.keys()],
+    flags: settingsOfFlags(flags),
     nodeName: boot.hostname,
     acceptedCas: boot.config?.trustedKubernetesCas ?? "",
     rest: JSON.stringify([section, endpoint, bootstrapToken]),
@@ -171,7 +171,7 @@ function renderStaticPods(boot: Boot, isInGracePeriod: boolean): void {
       ...name === "kube-apiserver" && { "talos.dev/config-file-version": podFilesVersion },
     };
     const fileError = name === "kube-apiserver" ? apiServerFileError(boot) : undefined;
-    const manifest = { image, flags: [...flags.keys()], annotations, fileError };
+    const manifest = { image, flags: settingsOfFlags(flags), annotations, fileError };
     after.set(name, old !== undefined && isDeepStrictEqual(old, manifest) ? old : manifest);
     const pod = {
       apiVersion: "v1",
@@ -245,6 +245,10 @@ function publishPodConfig(boot: Boot, name: PodName): string {
   const ids = hasFinal ? [name, `final-${name}`] : [name];
   for (const id of ids) boot.resources.putEncoded(CONFIG_TYPES[name], id, spec);
   return boot.resources.versionOf(CONFIG_TYPES[name], ids.at(-1) ?? name);
+}
+
+function settingsOfFlags(flags: ReadonlyMap<string, readonly string[]>): string[] {
+  return [...flags].map(([name, values]) => `${name}=${values.join(",")}`);
 }
 
 function argsOf(flags: ReadonlyMap<string, readonly string[]>): string[] {

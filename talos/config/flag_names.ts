@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The command-line flags of Kubernetes 1.34, with some that `--help` hides, and of etcd 3.5 and 3.6.
+ * The command-line flags of Kubernetes 1.34, with those that `--help` hides, and of etcd 3.5 and 3.6.
+ * `flag_versions.ts` has the differences of other Kubernetes versions.
  *
  * @module
  */
@@ -14,13 +15,13 @@ function names(text: string): ReadonlySet<string> {
 export const API_SERVER_FLAGS: ReadonlySet<string> = names(`
   admission-control admission-control-config-file advertise-address
   aggregator-reject-forwarding-redirect allow-metric-labels allow-metric-labels-manifest
-  allow-privileged anonymous-auth api-audiences audit-log-batch-buffer-size
+  allow-privileged anonymous-auth api-audiences apiserver-count audit-log-batch-buffer-size
   audit-log-batch-max-size audit-log-batch-max-wait audit-log-batch-throttle-burst
-  audit-log-batch-throttle-enable audit-log-batch-throttle-qps audit-log-compress
-  audit-log-format audit-log-maxage audit-log-maxbackup audit-log-maxsize audit-log-mode
-  audit-log-path audit-log-truncate-enabled audit-log-truncate-max-batch-size
-  audit-log-truncate-max-event-size audit-log-version audit-policy-file
-  audit-webhook-batch-buffer-size audit-webhook-batch-max-size audit-webhook-batch-max-wait
+  audit-log-batch-throttle-enable audit-log-batch-throttle-qps audit-log-compress audit-log-format
+  audit-log-maxage audit-log-maxbackup audit-log-maxsize audit-log-mode audit-log-path
+  audit-log-truncate-enabled audit-log-truncate-max-batch-size audit-log-truncate-max-event-size
+  audit-log-version audit-policy-file audit-webhook-batch-buffer-size
+  audit-webhook-batch-initial-backoff audit-webhook-batch-max-size audit-webhook-batch-max-wait
   audit-webhook-batch-throttle-burst audit-webhook-batch-throttle-enable
   audit-webhook-batch-throttle-qps audit-webhook-config-file audit-webhook-initial-backoff
   audit-webhook-mode audit-webhook-truncate-enabled audit-webhook-truncate-max-batch-size
@@ -33,41 +34,40 @@ export const API_SERVER_FLAGS: ReadonlySet<string> = names(`
   coordinated-leadership-lease-duration coordinated-leadership-renew-deadline
   coordinated-leadership-retry-period cors-allowed-origins debug-socket-path
   default-not-ready-toleration-seconds default-unreachable-toleration-seconds
-  default-watch-cache-size
-  delete-collection-workers disable-admission-plugins disable-http2-serving disabled-metrics
-  egress-selector-config-file emulated-version emulation-forward-compatible
-  enable-admission-plugins enable-aggregator-routing enable-bootstrap-token-auth
-  enable-garbage-collector enable-logs-handler enable-priority-and-fairness
-  encryption-provider-config encryption-provider-config-automatic-reload endpoint-reconciler-type
-  etcd-cafile etcd-certfile etcd-compaction-interval etcd-count-metric-poll-period
-  etcd-db-metric-poll-interval etcd-healthcheck-timeout etcd-keyfile etcd-prefix
-  etcd-readycheck-timeout etcd-servers etcd-servers-overrides event-ttl external-hostname
-  feature-gates goaway-chance help http2-max-streams-per-connection kubelet-certificate-authority
-  kubelet-client-certificate kubelet-client-key kubelet-preferred-address-types kubelet-timeout
-  kubernetes-service-node-port lease-reuse-duration-seconds livez-grace-period
+  default-watch-cache-size delete-collection-workers disable-admission-plugins
+  disable-http2-serving disabled-metrics egress-selector-config-file emulated-version
+  emulation-forward-compatible enable-admission-plugins enable-aggregator-routing
+  enable-bootstrap-token-auth enable-garbage-collector enable-logs-handler
+  enable-priority-and-fairness encryption-provider-config
+  encryption-provider-config-automatic-reload endpoint-reconciler-type etcd-cafile etcd-certfile
+  etcd-compaction-interval etcd-count-metric-poll-period etcd-db-metric-poll-interval
+  etcd-healthcheck-timeout etcd-keyfile etcd-prefix etcd-readycheck-timeout etcd-servers
+  etcd-servers-overrides event-ttl external-hostname feature-gates goaway-chance help
+  http2-max-streams-per-connection kubelet-certificate-authority kubelet-client-certificate
+  kubelet-client-key kubelet-port kubelet-preferred-address-types kubelet-read-only-port
+  kubelet-timeout kubernetes-service-node-port lease-reuse-duration-seconds livez-grace-period
   log-flush-frequency log-json-info-buffer-size log-json-split-stream log-text-info-buffer-size
-  log-text-split-stream logging-format max-connection-bytes-per-sec
-  max-mutating-requests-inflight max-requests-inflight min-request-timeout oidc-ca-file
-  oidc-client-id oidc-groups-claim oidc-groups-prefix oidc-issuer-url oidc-required-claim
-  oidc-signing-algs oidc-username-claim oidc-username-prefix peer-advertise-ip
-  peer-advertise-port peer-ca-file permit-address-sharing permit-port-sharing profiling
-  proxy-client-cert-file proxy-client-key-file request-timeout requestheader-allowed-names
-  requestheader-client-ca-file requestheader-extra-headers-prefix requestheader-group-headers
-  requestheader-uid-headers requestheader-username-headers runtime-config
-  runtime-config-emulation-forward-compatible secure-port service-account-extend-token-expiration
-  service-account-issuer service-account-jwks-uri service-account-key-file service-account-lookup
-  service-account-max-token-expiration service-account-signing-endpoint
-  service-account-signing-key-file service-cluster-ip-range service-node-port-range
-  show-hidden-metrics-for-version shutdown-delay-duration shutdown-send-retry-after
-  shutdown-watch-termination-grace-period storage-backend storage-initialization-timeout
-  storage-media-type strict-transport-security-directives tls-cert-file tls-cipher-suites
-  tls-min-version tls-private-key-file tls-sni-cert-key token-auth-file tracing-config-file v
-  version vmodule watch-cache watch-cache-sizes
+  log-text-split-stream logging-format max-connection-bytes-per-sec max-mutating-requests-inflight
+  max-requests-inflight min-request-timeout oidc-ca-file oidc-client-id oidc-groups-claim
+  oidc-groups-prefix oidc-issuer-url oidc-required-claim oidc-signing-algs oidc-username-claim
+  oidc-username-prefix peer-advertise-ip peer-advertise-port peer-ca-file permit-address-sharing
+  permit-port-sharing profiling proxy-client-cert-file proxy-client-key-file request-timeout
+  requestheader-allowed-names requestheader-client-ca-file requestheader-extra-headers-prefix
+  requestheader-group-headers requestheader-uid-headers requestheader-username-headers
+  runtime-config runtime-config-emulation-forward-compatible secure-port
+  service-account-extend-token-expiration service-account-issuer service-account-jwks-uri
+  service-account-key-file service-account-lookup service-account-max-token-expiration
+  service-account-signing-endpoint service-account-signing-key-file service-cluster-ip-range
+  service-node-port-range show-hidden-metrics-for-version shutdown-delay-duration
+  shutdown-send-retry-after shutdown-watch-termination-grace-period storage-backend
+  storage-initialization-timeout storage-media-type strict-transport-security-directives
+  tls-cert-file tls-cipher-suites tls-min-version tls-private-key-file tls-sni-cert-key
+  token-auth-file tracing-config-file v version vmodule watch-cache watch-cache-sizes
 `);
 
 /** The flags of kube-controller-manager. */
 export const CONTROLLER_MANAGER_FLAGS: ReadonlySet<string> = names(`
-  allocate-node-cidrs allow-metric-labels allow-metric-labels-manifest
+  allocate-node-cidrs allow-metric-labels allow-metric-labels-manifest allow-untagged-cloud
   attach-detach-reconcile-sync-period authentication-kubeconfig authentication-skip-lookup
   authentication-token-webhook-cache-ttl authentication-tolerate-lookup-failure
   authorization-always-allow-paths authorization-kubeconfig
@@ -103,18 +103,17 @@ export const CONTROLLER_MANAGER_FLAGS: ReadonlySet<string> = names(`
   mirroring-concurrent-service-endpoint-syncs mirroring-endpointslice-updates-batch-period
   mirroring-max-endpoints-per-subset namespace-sync-period node-cidr-mask-size
   node-cidr-mask-size-ipv4 node-cidr-mask-size-ipv6 node-eviction-rate node-monitor-grace-period
-  node-monitor-period node-startup-grace-period permit-address-sharing permit-port-sharing
-  profiling pv-recycler-increment-timeout-nfs pv-recycler-minimum-timeout-hostpath
-  pv-recycler-minimum-timeout-nfs pv-recycler-pod-template-filepath-hostpath
-  pv-recycler-pod-template-filepath-nfs pv-recycler-timeout-increment-hostpath
-  pvclaimbinder-sync-period requestheader-allowed-names requestheader-client-ca-file
-  requestheader-extra-headers-prefix requestheader-group-headers requestheader-uid-headers
-  requestheader-username-headers resource-quota-sync-period root-ca-file
+  node-monitor-period node-startup-grace-period node-sync-period permit-address-sharing
+  permit-port-sharing profiling pv-recycler-increment-timeout-nfs
+  pv-recycler-minimum-timeout-hostpath pv-recycler-minimum-timeout-nfs
+  pv-recycler-pod-template-filepath-hostpath pv-recycler-pod-template-filepath-nfs
+  pv-recycler-timeout-increment-hostpath pvclaimbinder-sync-period requestheader-allowed-names
+  requestheader-client-ca-file requestheader-extra-headers-prefix requestheader-group-headers
+  requestheader-uid-headers requestheader-username-headers resource-quota-sync-period root-ca-file
   route-reconciliation-period secondary-node-eviction-rate secure-port
   service-account-private-key-file service-cluster-ip-range show-hidden-metrics-for-version
-  terminated-pod-gc-threshold tls-cert-file tls-cipher-suites tls-min-version
-  tls-private-key-file tls-sni-cert-key unhealthy-zone-threshold use-service-account-credentials
-  v version vmodule
+  terminated-pod-gc-threshold tls-cert-file tls-cipher-suites tls-min-version tls-private-key-file
+  tls-sni-cert-key unhealthy-zone-threshold use-service-account-credentials v version vmodule
 `);
 
 /** The flags of kube-scheduler. */

@@ -18,6 +18,7 @@ import {
 } from "../../../resources/talos/compatibility.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { type ConfigDocument, parseDocuments } from "../../../talos/config/documents.ts";
+import { REMOVED_FLAGS } from "../../../talos/config/flag_versions.ts";
 import {
   type Component,
   type ComponentSettings,
@@ -140,7 +141,7 @@ function removedFrom(
     wordsOf(names).filter((name) => used.includes(name)).map((name) => what + name);
   return [
     ...among(REMOVED_FEATURE_GATES[minor], featureGates, "feature gate "),
-    ...among(removed?.flags?.[component], [...flags.keys()], "flag --"),
+    ...among(REMOVED_FLAGS[component]?.[minor], [...flags.keys()], "flag --"),
     ...among(
       removed?.admissionPlugins,
       flags.get("enable-admission-plugins") ?? [],
