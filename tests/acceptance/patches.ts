@@ -56,15 +56,15 @@ export function apiServerFlag(name: string, value: string): Required<PatchConten
   };
 }
 
-const UNKNOWN_FLAG = "no-such-flag";
-const CRASHING_API_SERVER = apiServerFlag(UNKNOWN_FLAG, "true");
+const BAD_VALUE = "no-such-value";
+const CRASHING_API_SERVER = apiServerFlag("log-flush-frequency", BAD_VALUE);
 const NEEDS_REBOOT = { machine: { env: { BATUTA_ACCEPTANCE: "true" } } };
 
 /** Crashes kube-apiserver without a reboot. */
 export const BAD_API_SERVER: BadPatch = {
   name: "bad-api",
   set: "control-planes",
-  marker: UNKNOWN_FLAG,
+  marker: BAD_VALUE,
   cause: /kube-apiserver/,
   content: CRASHING_API_SERVER,
 };
@@ -83,9 +83,9 @@ export const BAD_API_SERVER_WITH_REBOOT: BadPatch = {
 export const BAD_KUBELET: BadPatch = {
   name: "bad-worker",
   set: "workers",
-  marker: UNKNOWN_FLAG,
+  marker: BAD_VALUE,
   cause: /kubelet/,
-  content: kubeletFlag(UNKNOWN_FLAG, "true"),
+  content: kubeletFlag("log-flush-frequency", BAD_VALUE),
 };
 
 /** The field is `omitStages`. Talos fails to render the policy, and keeps the old API server running. */

@@ -109,7 +109,7 @@ Deno.test("an unknown document reaches the machines after an Admin's acknowledge
   match(template, /hush-3/);
   match(await ctl("template diff -f -", template.replace("hush-3", "hush-4")), /LabExampleConfig/);
 
-  const breaking = "machine: {kubelet: {extraArgs: {max-podz: '200'}}}";
+  const breaking = "machine: {kubelet: {extraArgs: {max-pods: too-many}}}";
   const pending = await heldRisk();
   await store(`${breaking}\n---\n${documentWith("settings: {word: hush-5}")}`);
   await until(

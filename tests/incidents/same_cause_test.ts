@@ -56,7 +56,8 @@ const FAULTS: Readonly<Record<string, Row>> = {
     cause: "ConfigDrift",
     inCheck: "MachineUnhealthy",
     machine: 0,
-    stage: (site) => editFirst(site, "cluster: {apiServer: {extraArgs: {no-such-flag: '1'}}}"),
+    stage: (site) =>
+      editFirst(site, "cluster: {apiServer: {extraArgs: {log-flush-frequency: no-such-value}}}"),
   },
   "etcd-full": {
     cause: "EtcdNoSpace",

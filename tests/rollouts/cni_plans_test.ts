@@ -99,8 +99,12 @@ Deno.test("in a cluster without a CNI a bad patch stops and a good patch passes"
     servesApi(plane) && workers.every((worker) => worker.view().stage === "running")
   );
   const reached = new Set<string>();
-  for (const each of workers) each.onChange(() => has("max-podz")(each) && reached.add(each.uuid));
-  await site.patch("500-kubelet", "machine: {kubelet: {extraArgs: {max-podz: '99'}}}\n", "workers");
+  for (const each of workers) each.onChange(() => has("too-many")(each) && reached.add(each.uuid));
+  await site.patch(
+    "500-kubelet",
+    "machine: {kubelet: {extraArgs: {max-pods: too-many}}}\n",
+    "workers",
+  );
   await site.rolledBack("workers", /kubelet/);
   await site.patch("500-kubelet", "machine: {kubelet: {extraArgs: {max-pods: '99'}}}\n", "workers");
   await site.settled(() => workers.every(has("max-pods")));

@@ -18,7 +18,11 @@ const BAD_CONTAINERD = "machine: {files: [{op: create, content: 'SystemdCgroup =
 
 const CASES = [
   ["kubelet", BAD_MOUNT, /^failed to create task: .* at "\/var\/lib\/oops": .* no such device$/],
-  ["kube-apiserver", "cluster: {apiServer: {extraArgs: {oops: x}}}", /^unknown flag: --oops$/],
+  [
+    "kube-apiserver",
+    "cluster: {apiServer: {extraArgs: {log-flush-frequency: oops}}}",
+    /^invalid argument "oops" for "--log-flush-frequency" flag: time: invalid duration "oops"$/,
+  ],
   ["cri", BAD_CONTAINERD, /^RunPodSandbox failed: .*for systemd cgroups/],
   ["etcd", "cluster: {etcd: {extraArgs: {oops: x}}}", /^flag provided but not defined: -oops$/],
 ] as const;

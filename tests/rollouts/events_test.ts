@@ -7,7 +7,7 @@ import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { ctl, within } from "../support/server_process.ts";
 import { DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
 
-const BAD = "machine: {kubelet: {extraArgs: {max-podz: '200'}}}\n";
+const BAD = "machine: {kubelet: {extraArgs: {max-pods: too-many}}}\n";
 
 interface Row {
   readonly id: string;
@@ -23,7 +23,7 @@ Deno.test("a rollback stays on record after a revert and a restart", async () =>
   const { server } = site;
   const plane = await site.add("control-planes");
   const workers = [await site.add("workers"), await site.add("workers")];
-  const areWhole = () => workers.every((each) => each.view().isReady && !has("max-podz")(each));
+  const areWhole = () => workers.every((each) => each.view().isReady && !has("too-many")(each));
   const events = async (...more: string[]): Promise<Row[]> =>
     JSON.parse((await ctl(server, "events", "--since", "12h", "-o", "json", ...more))[1]);
   const until = (reason: string) =>
@@ -58,8 +58,8 @@ Deno.test("a rollback stays on record after a revert and a restart", async () =>
   const expected = [
     /created config patch "500-pods"$/,
     /^Rolling out config patch "500-pods"$/,
-    /^\S+ got a new configuration \(.*max-podz/,
-    /^Rolled back config patch "500-pods" on \S+: kubelet keeps exiting: .*unknown flag: --max-podz/,
+    /^\S+ got a new configuration \(.*max-pods/,
+    /^Rolled back config patch "500-pods" on \S+: kubelet keeps exiting: .*invalid argument "too-many"/,
     /^The rollout of config patch "500-pods" stopped at a rollback; it reached 1 of 3 machines$/,
     /^\S+ got its earlier configuration back/,
     /^\S+ is healthy again after the rollback$/,
@@ -73,7 +73,7 @@ Deno.test("a rollback stays on record after a revert and a restart", async () =>
   match(text, /one +rollback +! Rolled back .*\n {4}\| /);
 
   const { machine = "", evidence = [] } = story[3] ?? {};
-  ok(evidence.some((line) => line.includes("max-podz")));
+  ok(evidence.some((line) => line.includes("too-many")));
   deepStrictEqual(
     (await events("--machine", machine, "--kind", " Rollback,")).map(({ reason }) => reason),
     ["PatchRolledBack", "ConfigurationApplied", "RollbackFinished"],

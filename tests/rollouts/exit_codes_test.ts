@@ -55,12 +55,12 @@ Deno.test("commands that wait report what happened", async (test) => {
     await using cleanup = new AsyncDisposableStack();
     const template = cleanup.adopt(await Deno.makeTempFile({ suffix: ".yaml" }), Deno.remove);
     await expect(0, `template export ${CLUSTER} --force -f ${template}`, /^/);
-    const data = "cluster: {apiServer: {extraArgs: {no-such-flag: x}}}";
+    const data = "cluster: {apiServer: {extraArgs: {log-flush-frequency: no-such-value}}}";
     await putResource(state, ConfigPatch, { id: "bad", labels, spec: { data } });
     await until(
       "the patch is applied",
       async () =>
-        machine.disk.config?.includes("no-such-flag") && (await member())?.spec.configUpToDate,
+        machine.disk.config?.includes("no-such-value") && (await member())?.spec.configUpToDate,
     );
     equal(await isReady(state), false);
     await expect(
@@ -75,7 +75,7 @@ Deno.test("commands that wait report what happened", async (test) => {
     );
     await removeResource(state, ConfigPatch, "bad");
     await completes();
-    equal(machine.disk.config?.includes("no-such-flag"), false);
+    equal(machine.disk.config?.includes("no-such-value"), false);
   });
 
   await test.step("a manifest group that the cluster refuses is not success", async () => {

@@ -12,23 +12,23 @@ import { within } from "../support/server_process.ts";
 import { DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
 import { WITH_FULL_TIER } from "../support/full_tier.ts";
 
-const BAD_FLAG = "no-such-flag";
-const BAD_API_SERVER = `cluster: {apiServer: {extraArgs: {${BAD_FLAG}: x}}}\n`;
-const BAD_KUBELET = `machine: {kubelet: {extraArgs: {${BAD_FLAG}: x}}}\n`;
+const MISTAKE = "no-such-value";
+const BAD_API_SERVER = `cluster: {apiServer: {extraArgs: {log-flush-frequency: ${MISTAKE}}}}\n`;
+const BAD_KUBELET = `machine: {kubelet: {extraArgs: {log-flush-frequency: ${MISTAKE}}}}\n`;
 const NEEDS_REBOOT = "machine: {env: {REBOOT: please}}\n";
 const NO_DISCOVERY = "cluster: {discovery: {enabled: false}}\n";
 
 function isHealthy(machine: EmulatedMachine): boolean {
   const { stage, isReady, isControlPlane } = machine.view();
   return stage === "running" && isReady && (!isControlPlane || servesApi(machine)) &&
-    !has(BAD_FLAG)(machine);
+    !has(MISTAKE)(machine);
 }
 
 /** Records every machine that ever runs the bad flag. */
 function watchSpread(machines: readonly EmulatedMachine[]) {
   const reached = new Set<string>();
   const stops = machines.map((machine) =>
-    machine.onChange(() => void (has(BAD_FLAG)(machine) && reached.add(machine.uuid)))
+    machine.onChange(() => void (has(MISTAKE)(machine) && reached.add(machine.uuid)))
   );
   return { reached, [Symbol.dispose]: () => stops.forEach((stop) => stop()) };
 }
@@ -66,13 +66,13 @@ Deno.test("a bad patch stops at one machine of each set, with discovery off", as
   await t.step("an audit policy that Talos accepts but cannot render", async () => {
     using spread = watchSpread(planes);
     const policy =
-      `cluster: {apiServer: {auditPolicy: {apiVersion: audit.k8s.io/v1, kind: Policy, metadata: {${BAD_FLAG}: x}}}}\n`;
+      `cluster: {apiServer: {auditPolicy: {apiVersion: audit.k8s.io/v1, kind: Policy, metadata: {${MISTAKE}: x}}}}\n`;
     await site.patch("500-audit", policy, "control-planes");
-    await within(DEADLINE_MS, "a control plane has the policy", () => planes.some(has(BAD_FLAG)));
+    await within(DEADLINE_MS, "a control plane has the policy", () => planes.some(has(MISTAKE)));
     await site.setPaused(true);
     await site.stopped("control-planes", /Talos cannot render the audit policy/);
     strictEqual(planes.filter(servesApi).length, 3);
-    const broken = planes.find(has(BAD_FLAG));
+    const broken = planes.find(has(MISTAKE));
     broken?.reboot();
     await within(DEADLINE_MS, "a control plane without an API server is not ready", async () => {
       const status = await findResource(

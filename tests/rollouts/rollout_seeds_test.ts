@@ -16,5 +16,5 @@ fullTest("the simulation detects a health gate that relies on Talos's readiness"
   for (let seed = 1; seed <= 40 && !/have run with/.test(found.join()); seed++) {
     found.push(...(await simulateBadChange(seed, undefined, { hasEvidence: false })).problems);
   }
-  match(found.join(), /have run with "no-such-flag/);
+  match(found.join(), /have run with "no-such-value/);
 });

@@ -74,7 +74,7 @@ interface Surroundings {
 
 /** Whether a component exits because of its extra argument. */
 export function isFatal(program: Program, flag: string): boolean {
-  return flagError(program, "v1.34.1", [flag.slice(0, flag.indexOf(":"))]) !== undefined;
+  return flagError(program, "v1.34.1", [flag.replace(": ", "=")]) !== undefined;
 }
 
 /** The components of one machine. Time passes only by {@linkcode Components.advance}. */

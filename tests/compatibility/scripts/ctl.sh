@@ -5,7 +5,7 @@ cat >labels.yaml <<'END'
 machine: {nodeLabels: {example.org/tier: general}}
 END
 cat >bad.yaml <<'END'
-machine: {kubelet: {extraArgs: {no-such-flag: x}}}
+machine: {kubelet: {extraArgs: {log-flush-frequency: no-such-value}}}
 END
 cat >invalid.yaml <<'END'
 machine: {noSuchField: true}

@@ -31,7 +31,7 @@ import {
 } from "./page.ts";
 import { onlyCauses } from "../../../resources/reasons/problem_text.ts";
 
-const BAD = "machine: {kubelet: {extraArgs: {no-such-flag: x}}}";
+const BAD = "machine: {kubelet: {extraArgs: {log-flush-frequency: no-such-value}}}";
 
 function scenario(
   name: string,

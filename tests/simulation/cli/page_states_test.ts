@@ -29,7 +29,7 @@ import {
 } from "./page.ts";
 
 const GOOD = 'machine: {sysctls: {a: "1"}}';
-const BAD = "machine: {kubelet: {extraArgs: {no-such-flag: x}}}";
+const BAD = "machine: {kubelet: {extraArgs: {log-flush-frequency: no-such-value}}}";
 
 function scenario(name: string, run: (fixture: Fixture) => Promise<void>): void {
   Deno.test(name, async () => {

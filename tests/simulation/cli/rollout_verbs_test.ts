@@ -10,7 +10,7 @@ import { NEXT } from "../rollouts/operations.ts";
 import type { Machine } from "../world/machine.ts";
 
 const URGENT = 'machine: {sysctls: {a: "1"}}';
-const BAD_KUBELET = "machine: {kubelet: {extraArgs: {no-such-flag: x}}}";
+const BAD_KUBELET = "machine: {kubelet: {extraArgs: {log-flush-frequency: no-such-value}}}";
 const CLOSE_WINDOW = "cluster window create one --cron '0 0 1 6 *' --for 1h";
 const STAGE_UPGRADE = `fleet upgrade --name up --cluster one --talos ${NEXT.talos} --no-wait`;
 const STAGE_PATCH = "fleet patch cve --name cve --cluster one --file FILE --soak 0";

@@ -6,7 +6,7 @@ import { drill, fullDrill } from "./drill.ts";
 import type { Fixture } from "../world/fixture.ts";
 import { repetitions } from "../../support/full_tier.ts";
 
-const BAD_KUBELET = "machine: {kubelet: {extraArgs: {no-such-flag: x}}}";
+const BAD_KUBELET = "machine: {kubelet: {extraArgs: {log-flush-frequency: no-such-value}}}";
 
 async function patchUrgently(fixture: Fixture): Promise<void> {
   await fixture.patch("cve", 'machine: {sysctls: {a: "1"}}');
@@ -18,7 +18,7 @@ drill("bad patch: it was rolled back", (fixture) => fixture.patch("tuning", BAD_
 fullDrill("bad patch: it breaks an API server", async (fixture) => {
   await fixture.patch(
     "tuning",
-    "cluster: {apiServer: {extraArgs: {no-such-flag: x}}}",
+    "cluster: {apiServer: {extraArgs: {log-flush-frequency: no-such-value}}}",
     "--set control-planes",
   );
 });

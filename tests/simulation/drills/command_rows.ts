@@ -227,7 +227,7 @@ export const COMMAND_ROWS: readonly Row[] = [{
   stage: (fixture) =>
     fixture.ctl(
       "fleet patch tuning --name tuning --cluster one --file FILE --no-wait",
-      "machine: {kubelet: {extraArgs: {no-such-flag: x}}}",
+      "machine: {kubelet: {extraArgs: {log-flush-frequency: no-such-value}}}",
     ),
 }];
 

@@ -41,7 +41,11 @@ fullDrill("a worker dies in a paused cluster", async (fixture) => {
 fullDrill("a control plane and a worker are dead", (fixture) => fixture.kill("cp-3", "worker-1"));
 
 drill("a canary whose patch was rolled back is out of service, and not lost", async (fixture) => {
-  await fixture.patch("bad", "machine: {kubelet: {extraArgs: {no-such-flag: x}}}", "--set workers");
+  await fixture.patch(
+    "bad",
+    "machine: {kubelet: {extraArgs: {log-flush-frequency: no-such-value}}}",
+    "--set workers",
+  );
   await fixture.wait(6);
   await fixture.ctl("machine out-of-service worker-1 --reason fan --power-off");
   await fixture.wait(6);

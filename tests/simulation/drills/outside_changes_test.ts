@@ -36,7 +36,7 @@ drill("a healthy etcd member was removed with talosctl", (fixture) => {
 drill("a kubelet was broken with talosctl patch", async (fixture) => {
   await fixture.patch("logging", 'machine: {kubelet: {extraArgs: {v: "2"}}}');
   await fixture.wait(10);
-  fixture.editByHand("worker-2", (text) => text.replace(/\bv: /, "no-such-flag: "));
+  fixture.editByHand("worker-2", (text) => text.replace(/\bv: /, "log-flush-frequency: "));
   await fixture.wait(6);
   const output = await fixture.ctl("explain one");
   assert.match(output, /^Action required: the configuration was changed outside this server/);

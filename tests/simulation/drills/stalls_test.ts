@@ -55,7 +55,8 @@ Deno.test("a bad patch that reaches a broken machine can be undone after the dea
   await using fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 0 });
   await fixture.ctl("cluster set one --progress-deadline 5m");
   fixture.blockDrain("worker-1", "worker-2");
-  const patch = 'machine: {udev: {rules: ["1"]}, kubelet: {extraArgs: {no-such-flag: x}}}';
+  const patch =
+    'machine: {udev: {rules: ["1"]}, kubelet: {extraArgs: {log-flush-frequency: no-such-value}}}';
   await fixture.patch("flag", patch, "--set workers");
   fixture.crashKubelet(await fixture.nextCall("cordon"));
   await fixture.wait(1);

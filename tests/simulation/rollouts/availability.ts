@@ -46,7 +46,7 @@ export function requireDrains({ world, calls }: RolloutSite, ...actions: Call["a
 export function limitBadFlags({ world, calls }: RolloutSite, workers: number): void {
   const victims = new Map<string, Set<string>>();
   calls.listeners.push(({ machine: { id, isControlPlane }, config }) => {
-    for (const flag of config?.text.match(/no-such-flag[\w-]*/g) ?? []) {
+    for (const flag of config?.text.match(/no-such-value[\w-]*/g) ?? []) {
       const ids = victims.getOrInsert(`${flag} ${isControlPlane}`, new Set());
       if (ids.has(id) || ids.add(id).size <= (isControlPlane ? 1 : workers)) continue;
       world.violate("spread", `${[...ids]} have run with "${flag}"`);

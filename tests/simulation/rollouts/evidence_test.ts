@@ -25,7 +25,7 @@ const MARK = "4711";
 const SYSCTL = `machine: {sysctls: {fs.aio-max-nr: "${MARK}"}}`;
 const REBOOTING = `machine: {udev: {rules: ["${MARK}"]}}`;
 const TIME_SERVER = `machine: {time: {servers: [ntp-${MARK}.example]}}`;
-const BAD_KUBELET = `machine: {kubelet: {extraArgs: {no-such-flag: "${MARK}"}}}`;
+const BAD_KUBELET = `machine: {kubelet: {extraArgs: {log-flush-frequency: "${MARK}"}}}`;
 
 function hasPatch({ config }: Machine): boolean {
   return config?.text.includes(MARK) === true;

@@ -152,7 +152,7 @@ export class Life implements AsyncDisposable {
     await this.#patchFlag(kind, kind, { v: String(number) });
   }
 
-  /** Gives a component a flag that it does not know, unless another is broken already. */
+  /** Gives a component a value that it cannot parse, unless another is broken already. */
   async breakComponent(): Promise<void> {
     const { state, chance } = this.site.world;
     if (peekResource(state, ConfigPatch, "bad") !== undefined) return;
@@ -161,7 +161,7 @@ export class Life implements AsyncDisposable {
     await this.#patchFlag(
       "bad",
       program,
-      { [`no-such-flag-${++this.#changes}`]: "x" },
+      { "log-flush-frequency": `no-such-value-${++this.#changes}` },
       reboots ? { udev: { rules: ["999"] } } : {},
     );
   }

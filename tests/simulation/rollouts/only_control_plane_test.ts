@@ -13,7 +13,10 @@ Deno.test("the only control plane gets its fix, and its replacement keeps the AP
   await using site = new RolloutSite(1);
   const { world, user } = site;
   const old = plugIn(world);
-  await user.patch("bad", "cluster: {apiServer: {extraArgs: {no-such-flag: x}}}");
+  await user.patch(
+    "bad",
+    "cluster: {apiServer: {extraArgs: {log-flush-frequency: no-such-value}}}",
+  );
   await createResources(site, { ...LAYOUT, controlPlanes: 1, workers: 0 });
   await site.until("it boots", () => old.stage === "booting");
   addMember(world, old);

@@ -31,7 +31,11 @@ import {
 
 const maxPods = (count: number): string =>
   `machine: {kubelet: {extraArgs: {max-pods: "${count}"}}}`;
-const [isOld, isNew, isBad] = [has('max-pods: "200"'), has('max-pods: "201"'), has("no-such-flag")];
+const [isOld, isNew, isBad] = [
+  has('max-pods: "200"'),
+  has('max-pods: "201"'),
+  has("no-such-value"),
+];
 
 /** The workers run a good patch, which is then replaced. */
 async function replaceGoodPatch(fixture: Fixture, yaml: string): Promise<void> {
@@ -92,7 +96,7 @@ scenario(
     });
     strictEqual(readPatch(fixture), BAD_KUBELET);
     site.expect("both workers run the earlier patch", site.workers.every(isOld));
-    strictEqual(listReached(fixture, "no-such-flag").length, 1);
+    strictEqual(listReached(fixture, "no-such-value").length, 1);
 
     await fixture.ctl("rollout resume one/config --no-wait");
     await site.until("the patch is tried again", () => site.workers.some(isBad));
@@ -172,11 +176,11 @@ patches: [{idOverride: 500-pods, inline: {${patch}}}]`;
     await site.keeps("no sync applies it again", () => !site.workers.some(isBad), 3 * MINUTE_MS);
     const { code, errors, drift } = itemAt(site.list(GitSourceStatus), 0).spec;
     deepStrictEqual([code, errors, drift], ["", [], []]);
-    match(readPatch(fixture), /no-such-flag/);
+    match(readPatch(fixture), /no-such-value/);
     await push(fixture, template(maxPods(201)));
     await settle(fixture, "both workers get the fix", () => site.workers.every(isNew));
     deepStrictEqual(site.list(ConfigRollback), []);
-    strictEqual(listReached(fixture, "no-such-flag").length, 1);
+    strictEqual(listReached(fixture, "no-such-value").length, 1);
   },
 );
 
@@ -189,7 +193,7 @@ scenario(
     await expectOutput(
       fixture,
       stage,
-      /^\+ +no-such-flag[^]*^1 \(canary\) +one +patch pods \(3 machines\)$/m,
+      /^\+ +log-flush-frequency[^]*^1 \(canary\) +one +patch pods \(3 machines\)$/m,
       { file: BAD_KUBELET },
     );
     await expectOutput(
@@ -210,7 +214,7 @@ scenario(
     await fixture.ctl("rollout undo fleet/pods --soak 0s --wait");
     deepStrictEqual([site.list(ConfigPatch), site.calls.all.length], [[], length]);
     deepStrictEqual(
-      listReached(fixture, "no-such-flag").map(({ isControlPlane }) => isControlPlane),
+      listReached(fixture, "no-such-value").map(({ isControlPlane }) => isControlPlane),
       [false],
     );
   },

@@ -24,7 +24,7 @@ import { MINUTE_MS } from "../world/site.ts";
 import { CLUSTER } from "../world/world.ts";
 
 /** A patch with which the kubelet keeps exiting. */
-export const BAD_KUBELET = "machine: {kubelet: {extraArgs: {no-such-flag: x}}}";
+export const BAD_KUBELET = "machine: {kubelet: {extraArgs: {log-flush-frequency: no-such-value}}}";
 
 /** A test in a cluster of one control plane and two workers. */
 export function scenario(

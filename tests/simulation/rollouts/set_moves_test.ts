@@ -65,7 +65,7 @@ scenario(
 
 scenario("a move back heals a machine that its new set has broken", async (fixture) => {
   const { site } = fixture;
-  const [moved, isBad] = [fixture.machine("worker-1"), has("no-such-flag")];
+  const [moved, isBad] = [fixture.machine("worker-1"), has("no-such-value")];
   await moveToNewSet(fixture);
   await fixture.patch("bad", BAD_KUBELET, "--set gpu");
   await site.until("it gets the patch", () => isBad(moved));
@@ -74,7 +74,7 @@ scenario("a move back heals a machine that its new set has broken", async (fixtu
   await expectOutput(
     fixture,
     "machine move worker-1 --to workers --no-wait",
-    /^\s*-.*no-such-flag/m,
+    /^\s*-.*no-such-value/m,
   );
   await site.user.resume();
   await settle(fixture, "it loses the patch", () => !isBad(moved) && moved.isReady);

@@ -15,7 +15,8 @@ import { setUnplugged } from "./life.ts";
 
 const LABEL = 'machine: {nodeLabels: {a: "1"}}';
 const SYSCTL = 'machine: {sysctls: {a: "1"}}';
-const BAD = 'machine: {nodeLabels: {a: "1"}, kubelet: {extraArgs: {no-such-flag: x}}}';
+const BAD =
+  'machine: {nodeLabels: {a: "1"}, kubelet: {extraArgs: {log-flush-frequency: no-such-value}}}';
 
 async function start(count: number) {
   const live = await startCluster({
@@ -26,7 +27,9 @@ async function start(count: number) {
   live.stepMs = 1_000;
   const slots = () => peekResource(world.state, MachineSetSlots, setOf(false))?.spec.slots ?? [];
   const having = (config: string) =>
-    workers.filter((each) => each.config?.text.includes(config === BAD ? "no-such-flag" : ': "1"'));
+    workers.filter((each) =>
+      each.config?.text.includes(config === BAD ? "no-such-value" : ': "1"')
+    );
   /** The number of slots in each wave so far. */
   const waves: number[] = [];
   const run = async (isOver: () => boolean, seconds = 600): Promise<void> => {
@@ -131,7 +134,9 @@ Deno.test("a bad change that arrives during a wave reaches one worker", async ()
   await site.run(() => site.having(LABEL).length === 11);
   await site.publish(BAD);
   await site.run(() => false, 200);
-  const reached = site.live.calls.all.filter(({ config }) => config?.text.includes("no-such-flag"));
+  const reached = site.live.calls.all.filter(({ config }) =>
+    config?.text.includes("no-such-value")
+  );
   strictEqual(new Set(reached.map(({ machine }) => machine)).size, 1);
   await site.finish(LABEL);
   deepStrictEqual(site.live.world.problems, []);

@@ -21,7 +21,7 @@ interface Patch {
 }
 
 function isBad(flag: string): boolean {
-  return flag.startsWith("no-such-flag") || flag === VERBOSE_FLAG;
+  return flag.startsWith("log-flush-frequency") || flag === VERBOSE_FLAG;
 }
 
 /** The patches of the cluster. */
@@ -99,7 +99,11 @@ export class Patches {
   }
 
   breakComponent(program: Program, reboots: boolean): Promise<void> {
-    return this.#makeMistake(program, `no-such-flag-${++this.#serial}: x`, reboots);
+    return this.#makeMistake(
+      program,
+      `log-flush-frequency: no-such-value-${++this.#serial}`,
+      reboots,
+    );
   }
 
   /** Sets a flag that passes the health gate, and breaks a kubelet at `Machine.fillLogs`. */

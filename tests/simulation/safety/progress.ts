@@ -23,7 +23,7 @@ export function listUnreverted({ world, user }: Site): Machine[] {
   if (user.patches.hasMistake || user.talos.isBad) return [];
   return world.machines.filter((machine) =>
     !machine.isDead && user.isStaying(machine) && machine.components?.isHealthy === false &&
-    (machine.version === UNHEALTHY || machine.config?.text.includes("no-such-flag"))
+    (machine.version === UNHEALTHY || machine.config?.text.includes("no-such-value"))
   );
 }
 

@@ -40,7 +40,7 @@ export interface Config extends Setup {
 
 /** The patch for all machines, and the one for the control planes. */
 export function renderPatches(settings: Settings): string[] {
-  const text = renderConfig(settings).replace(/(extraArgs: \{[\w-]+: )(\w+)/g, '$1"$2"');
+  const text = renderConfig(settings).replace(/(extraArgs: \{[\w-]+: )([\w-]+)/g, '$1"$2"');
   return text.split(/^(?=machine:|cluster:)/m).slice(1);
 }
 
@@ -56,7 +56,8 @@ export function parseConfig(data: Uint8Array): Config {
       ? etcdSettingsOf(documents).extraArgs
       : asTree(at(`${path}.extraArgs`));
     const flags = Object.entries(args).map((entry) => entry.join(": "));
-    return flags.find((flag) => flag.startsWith("no-such-flag")) ?? flags.at(-1) ?? fallback;
+    return flags.find((flag) => /^(?:log-flush-frequency|no-such-flag)/.test(flag)) ??
+      flags.at(-1) ?? fallback;
   };
   const isControlPlane = at("machine.type") === "controlplane";
   const flags: Flags = {

@@ -215,7 +215,7 @@ export class Machine {
     const isOutOfSpace = this.#hasFullLogs && flags.kubelet === VERBOSE_FLAG;
     const kubeletCrashes = isOutOfSpace || images.kubelet?.endsWith(BAD_RELEASES.kubelet);
     const schedulerCrashes = images["kube-scheduler"]?.endsWith(BAD_RELEASES.scheduler);
-    const fatal = "no-such-flag: x";
+    const fatal = "log-flush-frequency: no-such-value";
     return {
       ...flags,
       ...kubeletCrashes && { kubelet: fatal },

@@ -14,14 +14,14 @@ import { button, preview, region, untilReady } from "./page_actions.ts";
 
 /** The part of a phone's screen that its browser leaves to the page. */
 const PHONE = { width: 390, height: 700 };
-const ERROR = "failed to parse kubelet flag: unknown flag: --max-podz";
+const ERROR = 'failed to parse kubelet flag: invalid argument "too-many"';
 const PATCH = `batuta ctl apply -f - <<'END'
 metadata:
   type: ConfigPatches.omni.sidero.dev
   id: 500-pods
   labels: {omni.sidero.dev/cluster: one, omni.sidero.dev/machine-set: one-workers}
 spec:
-  data: 'machine: {kubelet: {extraArgs: {max-podz: "200"}}}'
+  data: 'machine: {kubelet: {extraArgs: {max-pods: too-many}}}'
 END`;
 
 /** Follows the failure from the Fleet page to its undo, as an Operator. */
@@ -29,7 +29,7 @@ export async function undoBadPatch(ui: Ui, page: Page): Promise<void> {
   await go(page, "/");
   const [code, output] = await ui.shell(PATCH);
   strictEqual(code, 0, output);
-  const findBroken = () => ui.fleet.machines.filter(({ config }) => config?.includes("max-podz"));
+  const findBroken = () => ui.fleet.machines.filter(({ config }) => config?.includes("too-many"));
   await ui.until("the canary has the patch", () => findBroken().length > 0);
   // Otherwise a rollback would heal the machine before the user reverts the patch.
   await putResource(ui.state, ClusterMaintenance, { id: "one", spec: { pause: {} } });
@@ -71,7 +71,7 @@ export async function undoBadPatch(ui: Ui, page: Page): Promise<void> {
 
   await button(page, "Undo").click();
   const effects = region(preview(page), "Expected effects");
-  await effects.getByText("max-podz").first().waitFor();
+  await effects.getByText("too-many").first().waitFor();
   const text = await effects.innerText();
   match(text, /\b1 machine\b/);
   doesNotMatch(text, /may reboot/i);
