@@ -7,6 +7,9 @@ import { codeOf } from "../../../lib/base/errors.ts";
 import { talosMinor } from "../../../lib/lang/version.ts";
 import { parseDocuments } from "../documents.ts";
 import { type NormalDocument, normalize } from "../convert/normalize.ts";
+import { REDACTED_VALUE } from "../schema/scalars.ts";
+import { pemToBase64 } from "../secrets/pem.ts";
+import { pickText } from "../validate/checks.ts";
 import { MAIN_KIND } from "../schema/schema.ts";
 import {
   CONTROL_PLANE_HOST,
@@ -60,11 +63,12 @@ const SECTIONS: ReadonlySet<string> = new Set(
   ),
 );
 
-/** Talos accepts these documents next to their fields, and prefers the documents. */
+/** These documents mean the same as their fields, and normalization leaves both forms. */
 const ALIASES = [
   [/^SysctlConfig\.params/, "machine.sysctls"],
   [/^SysfsConfig\.params/, "machine.sysfs"],
   [/^KernelModuleConfig(?=\/)/, "machine.kernel.modules"],
+  [/^EtcdCAConfig\.issuingCA/, "cluster.etcd.ca"],
 ] as const;
 
 /** These documents are enabled unless they say otherwise. */
@@ -138,6 +142,8 @@ function visit(
       );
       if (own) add(`${ownId}/${CONTROL_PLANE_HOST}`, CONTROL_PLANE_ENTRIES_EFFECT, canonical(own));
       if (others) add(ownId, effect, canonical(others));
+    } else if (effect !== undefined && ownPath === "EtcdCAConfig.issuingCA") {
+      add(ownId, effect, canonical(asStoredAuthority(value)));
     } else if (isWorkerEndpoint(ownPath, value)) {
       add(ownId, WORKER_ENDPOINT_EFFECT, canonical(value));
     } else if (effect?.keys !== undefined) {
@@ -155,6 +161,15 @@ function visit(
       }
     } else visit(value, `${ownPath}.`, `${ownId}.`, add);
   }
+}
+
+/** A CA as the v1alpha1 form writes it. */
+function asStoredAuthority(authority: unknown): { crt: string; key: string } {
+  const stored = (field: string): string => {
+    const pem = pickText(authority, field);
+    return pem === REDACTED_VALUE ? pem : pemToBase64(pem);
+  };
+  return { crt: stored("cert"), key: stored("key") };
 }
 
 function isWorkerEndpoint(path: string, value: unknown): boolean {

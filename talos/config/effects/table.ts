@@ -11,13 +11,15 @@
  * @module
  */
 
-/** When a changed value takes effect on a running machine of Talos 1.14. */
+/** When a changed value takes effect on a running machine of Talos 1.14 or later. */
 export type Timing =
   | "immediately"
   /** Running containers, open connections and a synchronized clock keep the old value. */
   | "nextUse"
   /** Talos restarts the service or the static pod by itself. */
   | "serviceRestart"
+  /** A virtual machine keeps the old value until it is stopped and started. */
+  | "nextGuestStart"
   | "nextBoot"
   | "nextInstallation"
   /** An upgrade keeps the volume. */
@@ -33,6 +35,8 @@ export interface Effect {
   readonly impact?: Impact;
   /** The change can cut the machine off from the server, so it is applied in try mode first. */
   readonly isTried?: true;
+  /** The Talos API stays reachable at the node's address, so try mode does not help `talosctl`. */
+  readonly sparesTalosApi?: true;
   /** The change needs no canary and no probe. */
   readonly isInert?: true;
   /** Talos 1.14 restarts the kubelet for the change, so it is inert only on older versions. */
@@ -99,6 +103,10 @@ EventSinkConfig: endpoint
 KmsgLogConfig: name url extraTags
 KubeNodeConfig: labels annotations`,
   ],
+  [
+    { timing: "immediately", isInert: true, impact: "none", isOffByDefault: true },
+    "SecurityProfileConfig: ignoreCtrlAltDelete",
+  ],
   // Since 1.14 the kubelet's own configuration lists the taints.
   [
     { timing: "immediately", isInert: true, restartsKubeletSince14: true },
@@ -154,8 +162,6 @@ InlineDataVolumeConfig: name secret files
 StoragePoolConfig: name volume
 ContentLibraryConfig: name backing
 CPUScalingConfig: name selector governor energyPerformancePreference minFrequencyKhz maxFrequencyKhz
-CPUPartitionConfig: init system podruntime kubepods taloscontainers virtualMachines
-SecurityProfileConfig: ignoreCtrlAltDelete
 LVMLogicalVolumeConfig: name type mirrors stripes provisioning
 LVMVolumeGroupConfig: name provisioning
 RAIDArrayConfig: name level metadata provisioning
@@ -177,9 +183,13 @@ SysctlConfig: params`,
     `
 EthernetConfig: name features rings channels wakeOnLan selector flowControl
 HCloudVIPConfig: name link apiToken
+Layer2VIPConfig: name link`,
+  ],
+  [
+    { timing: "immediately", isTried: true, sparesTalosApi: true },
+    `
 HTTPProbeConfig: name interval failureThreshold url timeout
 KubeSpanEndpointsConfig: extraAnnouncedEndpoints
-Layer2VIPConfig: name link
 SideroLinkConfig: apiUrl uniqueToken
 TCPProbeConfig: name interval failureThreshold endpoint timeout`,
   ],
@@ -201,7 +211,7 @@ KernelModuleConfig: name`,
   [
     ROUTING,
     `
-machine.network: interfaces extraHostEntries
+machine.network: interfaces
 BGPInstanceConfig: name vrf localASN routerID routeSource advertise multipath maxPaths
 BGPInstanceConfig: installRoutes importRoutes neighbors
 BlackholeRouteConfig: name metric
@@ -219,14 +229,19 @@ KubeSpanConfig: filters
 LinkAliasConfig: name selector
 LinkConfig: ${LINK}
 MacVLANConfig: ${LINK} mode parent hardwareAddr
-ResolverConfig: nameservers searchDomains hostDNS
 RoutingRuleConfig: name src dst table action iifName oifName fwMark fwMask
-StaticHostConfig: name hostnames
 VLANConfig: ${LINK} vlanID vlanMode parent
 VRFConfig: ${LINK} hardwareAddr links table
 VXLANConfig: ${LINK} id local group parent port learning hardwareAddr
 VethConfig: ${LINK} peer
 WireguardConfig: ${LINK} privateKey listenPort firewallMark peers`,
+  ],
+  [
+    { ...ROUTING, sparesTalosApi: true },
+    `
+machine.network: extraHostEntries
+ResolverConfig: nameservers searchDomains hostDNS
+StaticHostConfig: name hostnames`,
   ],
   // The firewall admits established connections and the tunnel.
   [
@@ -253,6 +268,11 @@ ImageCacheConfig: local
 ImageVerificationConfig: rules
 RegistryMirrorConfig: name endpoints skipFallback
 RegistryTLSConfig: name clientIdentity ca insecureSkipVerify`,
+  ],
+  // Talos restarts containerd, which labels only the pods that it starts from then on.
+  [
+    { timing: "nextUse", isOffByDefault: true },
+    "SecurityProfileConfig: selinuxCategories",
   ],
   // The name under which Talos reads `20-customization.part` of `machine.files`.
   [
@@ -299,9 +319,8 @@ cluster.controllerManager: extraVolumes
 cluster.scheduler: extraVolumes
 ContainerConfig: name image entrypoint args workingDir runAs environment mounts security network
 ContainerConfig: resources dependsOn devices lifecycle
-VirtualMachineConfig: name profile powerState cpu memory firmware disks console networking guest
+VirtualMachineConfig: name powerState cpu memory firmware disks console networking guest
 VirtualMachineConfig: video
-VirtualMachineProfileConfig: name machine cpu timers
 WorkloadResourceConfig: reserved kubepods taloscontainers virtualMachines
 ExtensionServiceConfig: name configFiles environment
 KubeAPIServerConfig: ${CONTROL_PLANE_POD} apiPort certExtraSANs startupProbes
@@ -334,6 +353,13 @@ machine.kubelet: extraMounts
 KubeletConfig: config extraArgs`,
   ],
 
+  [
+    { timing: "nextGuestStart", isUntested: true },
+    `
+VirtualMachineConfig: profile
+VirtualMachineProfileConfig: name machine cpu timers`,
+  ],
+
   // Only where services write their logs.
   [{ timing: "nextBoot", isInert: true }, "v1alpha1: debug"],
   [{ timing: "nextBoot", reboot: "since14" }, "machine: type disks systemDiskEncryption"],
@@ -348,7 +374,11 @@ KubeletConfig: config extraArgs`,
   ],
   [
     { timing: "nextBoot", reboot: "always", isOffByDefault: true },
-    "SecurityProfileConfig: workloadIsolation selinuxCategories",
+    "SecurityProfileConfig: workloadIsolation",
+  ],
+  [
+    { timing: "nextBoot", reboot: "always" },
+    "CPUPartitionConfig: init system podruntime kubepods taloscontainers virtualMachines",
   ],
   [
     { timing: "immediately", restartsEtcdSince15: true },

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
+import { migrateConfig } from "../convert/migration.ts";
+import { newBundle, renderConfig } from "../convert/testing.ts";
+import { redactConfig } from "../redact.ts";
 import { MOVES } from "../convert/moves.ts";
 import { type ConfigType, documentTypes, MAIN_KIND, type StructType } from "../schema/schema.ts";
 import {
@@ -160,4 +163,14 @@ Deno.test("containerd's customization file reboots no machine of Talos 1.14", ()
   const reboots = (files: string) =>
     needsRebootByServer(changedSettings(NONE, machine(`files: [${files}]`)), "v1.14.0");
   deepStrictEqual([reboots(file), reboots(`${file}, {path: /var/a}`)], [false, true]);
+});
+
+Deno.test("etcd's CA is the same in its document, also when redacted", async () => {
+  const old = renderConfig(await newBundle(), "controlplane", [], "v1.14.9");
+  const moved = migrateConfig(old, "1.15.0").config;
+  deepStrictEqual(changedSettings(old, moved), []);
+  deepStrictEqual(changedSettings(redactConfig(old), redactConfig(moved)), []);
+  const other = renderConfig(await newBundle(), "controlplane", [], "v1.15.0");
+  const ids = changedSettings(redactConfig(old), redactConfig(other)).map(({ id }) => id);
+  deepStrictEqual(ids.filter((id) => /^EtcdCA|etcd\.ca/.test(id)), ["EtcdCAConfig.issuingCA"]);
 });

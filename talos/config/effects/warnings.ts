@@ -13,6 +13,7 @@ export const WHEN: Readonly<Record<Timing, string>> = {
   immediately: "at once",
   nextUse: "only for new pods",
   serviceRestart: "when Talos restarts the service",
+  nextGuestStart: "only when the virtual machine is stopped and started",
   nextBoot: "only at the next boot",
   nextInstallation: "only at the next installation or upgrade",
   nextWipe: "only when the volume is created again after a wipe",
