@@ -2,6 +2,7 @@
 
 /** Joins the sections of a report, and masks the secrets in them. @module */
 
+import { acceptFindings } from "./acceptance.ts";
 import type { Proposal } from "./change/proposal.ts";
 import type { LiveNode } from "./live_cluster.ts";
 import {
@@ -21,9 +22,13 @@ export interface ReportParts {
   readonly proposal: Proposal | undefined;
   readonly sections: readonly (readonly [Section, readonly CheckLine[]])[];
   readonly diffs: readonly NodeDiff[];
+  /** The IDs of the findings that the user accepts. */
+  readonly accepted: ReadonlySet<string>;
 }
 
-export function assembleReport({ nodes, proposal, sections, diffs }: ReportParts): CheckReport {
+export function assembleReport(
+  { nodes, proposal, sections, diffs, accepted }: ReportParts,
+): CheckReport {
   const rendered = proposal?.rendering?.files.map(({ text }) => text) ?? [];
   const mask = createMask(
     [...new Set([...nodes.map(({ config }) => config), ...rendered])],
@@ -33,14 +38,17 @@ export function assembleReport({ nodes, proposal, sections, diffs }: ReportParts
     nodes: nodes.map(({ name, address, role, talosVersion: talos }) => (
       { name, address, role, talos }
     )),
-    findings: sections.flatMap(([section, lines]) =>
-      lines.toSorted((a, b) => STATUSES.indexOf(a.status) - STATUSES.indexOf(b.status))
-        .map((line) => ({
-          section,
-          ...line,
-          message: mask(line.message),
-          nextStep: mask(line.nextStep),
-        }))
+    findings: acceptFindings(
+      sections.flatMap(([section, lines]) =>
+        lines.toSorted((a, b) => STATUSES.indexOf(a.status) - STATUSES.indexOf(b.status))
+          .map((line) => ({
+            section,
+            ...line,
+            message: mask(line.message),
+            nextStep: mask(line.nextStep),
+          }))
+      ),
+      accepted,
     ),
     diffs: diffs.map(({ nodes, diff }) => ({ nodes, diff: mask(diff) })),
   };

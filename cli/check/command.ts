@@ -49,6 +49,11 @@ export function checkCommand(): CommandUnknownOpts {
     .option("--patch-worker <file>", "preview this config patch on workers; repeatable", collect)
     .option("--talos <version>", "preview an upgrade to this Talos version")
     .option("--kubernetes <version>", "preview an upgrade to this Kubernetes version")
+    .option(
+      "--accept-risk <ids>",
+      "pass in spite of these findings, which you have reviewed; repeatable",
+      collect,
+    )
     .addOption(outputOption("text", "markdown"))
     .addHelpText(
       "after",

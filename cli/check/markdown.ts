@@ -6,16 +6,15 @@ import { Buffer } from "node:buffer";
 import { visible } from "../../lib/base/control_characters.ts";
 import { oneLine } from "../../lib/base/words.ts";
 import { code, fenceFor } from "../ctl/output/markdown.ts";
-import { LABELS, namesOfNodes } from "./print.ts";
+import { acceptanceOf, labelOf, namesOfNodes } from "./print.ts";
 import {
   CHECK_EXIT,
   type CheckReport,
   exitCodeOfReport,
+  type Finding,
   type NodeDiff,
   STATUSES,
 } from "./report.ts";
-
-type Finding = CheckReport["findings"][number];
 
 /** GitHub refuses a comment of more than 65,536 characters. A workflow may add some. */
 const MAX_BYTES = 60_000;
@@ -58,12 +57,16 @@ function verdictOf(report: CheckReport): string {
   }.${leftOver.join("")}`;
 }
 
-function itemOf({ status, message, nextStep, nodes }: Finding, report: CheckReport): string {
+function itemOf(finding: Finding, report: CheckReport): string {
+  const { message, nextStep, nodes } = finding;
   const text = (line: string) => code(shortened(oneLine(line)));
   const where = nodes.length === 0 ? "" : `${text(namesOfNodes(nodes, report))} `;
-  return `- **${LABELS[status]}** ${where}${text(message)}${
-    nextStep === "" ? "" : `\\\n  ${text(nextStep)}`
-  }`;
+  const acceptance = acceptanceOf(finding);
+  return [
+    `- **${labelOf(finding)}** ${where}${text(message)}`,
+    ...nextStep === "" ? [] : [text(nextStep)],
+    ...acceptance === "" ? [] : [`To accept it: ${code(acceptance)}`],
+  ].join("\\\n  ");
 }
 
 function folded(summary: string, body: string): string {
@@ -102,7 +105,8 @@ export function formatCheckComment(report: CheckReport): string {
     report.findings.filter((each) => each.status !== "ok" && select(each))
       .sort((a, b) => STATUSES.indexOf(a.status) - STATUSES.indexOf(b.status))
       .map((each) => itemOf(each, report)).filter(fits);
-  const isShown = (finding: Finding) => finding.status === "serious" || isOfChange(finding);
+  const isShown = (finding: Finding) =>
+    finding.status === "serious" || finding.accepted || isOfChange(finding);
   const items = itemsOf(isShown);
   const diffs = report.diffs.map((diff) => blockOf(diff, report)).filter(fits);
   const others = itemsOf((each) => !isShown(each) && each.status !== "info");

@@ -17,7 +17,13 @@ function commentOf(
   const plain = { section: "change", status: "info", code: "", message: "", nextStep: "" } as const;
   return formatCheckComment({
     nodes: NODES.map((name) => ({ name, address: "", role: "worker", talos: "1.14.1" })),
-    findings: findings.map((each) => ({ ...plain, nodes: NODES, ...each })),
+    findings: findings.map((each) => ({
+      ...plain,
+      nodes: NODES,
+      id: "",
+      accepted: false,
+      ...each,
+    })),
     diffs,
   });
 }

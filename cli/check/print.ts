@@ -2,11 +2,11 @@
 
 /** Formats the report of `batuta check` for people. @module */
 
-import { type CheckReport, type CheckStatus, SECTIONS } from "./report.ts";
+import { type CheckReport, type CheckStatus, type Finding, SECTIONS } from "./report.ts";
 import { createTable } from "../ctl/output/table.ts";
 import { listedNames, oneLine } from "../../lib/base/words.ts";
 
-export const LABELS: Readonly<Record<CheckStatus, string>> = {
+const LABELS: Readonly<Record<CheckStatus, string>> = {
   serious: "SERIOUS",
   warning: "warning",
   notChecked: "not checked",
@@ -14,6 +14,15 @@ export const LABELS: Readonly<Record<CheckStatus, string>> = {
   ok: "ok",
 };
 const MAX_NAMED_NODES = 6;
+
+export function labelOf({ status, accepted }: Finding): string {
+  return accepted ? "accepted" : LABELS[status];
+}
+
+/** The option that accepts a finding; empty if it needs none. */
+export function acceptanceOf({ id, accepted }: Finding): string {
+  return id === "" || accepted ? "" : `--accept-risk ${id}`;
+}
 
 function row(label: string, text: string): string {
   return `  ${label.padEnd(LABELS.notChecked.length)}  ${oneLine(text)}`;
@@ -32,10 +41,15 @@ export function formatCheckReport(report: CheckReport): string {
   const sections = [...Map.groupBy(findings, ({ section }) => section)].map(([section, lines]) =>
     [
       SECTIONS[section],
-      ...lines.flatMap(({ status, message, nextStep, nodes: names }) => [
-        row(LABELS[status], names.length > 0 ? `${where(names)}: ${message}` : message),
-        ...nextStep === "" ? [] : [row("", nextStep)],
-      ]),
+      ...lines.flatMap((finding) => {
+        const { message, nextStep, nodes: names } = finding;
+        const acceptance = acceptanceOf(finding);
+        return [
+          row(labelOf(finding), names.length > 0 ? `${where(names)}: ${message}` : message),
+          ...nextStep === "" ? [] : [row("", nextStep)],
+          ...acceptance === "" ? [] : [row("", `To accept it: ${acceptance}`)],
+        ];
+      }),
     ].join("\n")
   );
   const count = (wanted: CheckStatus) => findings.filter(({ status }) => status === wanted).length;

@@ -43,9 +43,19 @@ export interface NodeDiff {
   readonly diff: string;
 }
 
+export interface SectionLine extends CheckLine {
+  readonly section: Section;
+}
+
+export interface Finding extends SectionLine {
+  /** What `--accept-risk` takes; empty for a finding that does not fail the check. */
+  readonly id: string;
+  readonly accepted: boolean;
+}
+
 export interface CheckReport {
   readonly nodes: readonly Readonly<Record<"name" | "address" | "role" | "talos", string>>[];
-  readonly findings: readonly (CheckLine & { readonly section: Section })[];
+  readonly findings: readonly Finding[];
   readonly diffs: readonly NodeDiff[];
 }
 
@@ -82,10 +92,16 @@ export function lineOfReason(
   return lineOf(status, reason, own?.description ?? adviceOf(reason.code));
 }
 
-/** A risk is serious if a server would refuse it, or wait for its acknowledgement. */
-export function lineOfRisk({ reason, advice, isAccepted }: Risk): CheckLine {
+function statusOfRisk({ isAccepted, isUnlikely, isUnchecked }: Risk): CheckStatus {
+  if (isAccepted || isUnlikely) return "warning";
+  return isUnchecked ? "notChecked" : "serious";
+}
+
+/** A risk is serious if a server would refuse it or wait for its approval, and Batuta is sure of it. */
+export function lineOfRisk(risk: Risk): CheckLine {
+  const { reason, advice } = risk;
   const nextStep = advice && `${advice.charAt(0).toUpperCase()}${advice.slice(1)}.`;
-  return lineOf(isAccepted ? "warning" : "serious", reason, nextStep);
+  return lineOf(statusOfRisk(risk), reason, nextStep);
 }
 
 export function notChecked(subject: string, cause: string): CheckLine {
@@ -126,10 +142,11 @@ export function onEachNode<N extends { readonly name: string }>(
 }
 
 /** A pull request must not pass if its change was only partly checked. */
+export function failsCheck({ section, status }: SectionLine): boolean {
+  return status === "serious" || section === "change" && status === "notChecked";
+}
+
 export function exitCodeOfReport({ findings }: CheckReport): number {
   if (findings.some(({ status }) => status === "serious")) return CHECK_EXIT.serious;
-  const isOpen = findings.some(({ section, status }) =>
-    section === "change" && status === "notChecked"
-  );
-  return isOpen ? CHECK_EXIT.impossible : CHECK_EXIT.passed;
+  return findings.some(failsCheck) ? CHECK_EXIT.impossible : CHECK_EXIT.passed;
 }

@@ -27,6 +27,7 @@ import {
   unlistedMembersOf,
 } from "./live_cluster.ts";
 import { formatCheckReport } from "./print.ts";
+import { parseFindingIds } from "./acceptance.ts";
 import { assembleReport, type ReportParts } from "./assemble.ts";
 import { formatCheckComment } from "./markdown.ts";
 import { reportOnBase } from "./rendered/base.ts";
@@ -46,6 +47,7 @@ import { codeOf, formatError } from "../../lib/base/errors.ts";
 /** The options of the command. */
 export interface ClusterCheckOptions extends AccessOptions, ProposalOptions {
   readonly kubeconfig?: string;
+  readonly acceptRisk?: readonly string[];
   readonly base?: readonly string[];
   /** Replaces the time that a node has for its first answer. */
   readonly answerMs?: number;
@@ -70,13 +72,14 @@ export async function runCheck(options: ClusterCheckOptions & OutputOptions): Pr
 /** @throws CodedError if a file is unusable. */
 export async function reportOnFiles(
   base: readonly string[],
-  options: ProposalOptions,
+  options: ProposalOptions & Pick<ClusterCheckOptions, "acceptRisk">,
 ): Promise<CheckReport> {
+  const accepted = parseFindingIds(options.acceptRisk ?? []);
   const proposal = await readProposal(options);
   if (proposal?.rendering === undefined) {
     throw usageError("--base needs the new rendering in --config");
   }
-  return await reportOnBase(base, proposal);
+  return await reportOnBase(base, proposal, accepted);
 }
 
 /** Also calls the members of etcd that discovery and Kubernetes do not list. */
@@ -109,6 +112,7 @@ export async function reportOnCluster(
   options: ClusterCheckOptions,
   nowMs: number,
 ): Promise<CheckReport> {
+  const accepted = parseFindingIds(options.acceptRisk ?? []);
   const proposal = await readProposal(options);
   const kubeconfig = options.kubeconfig === undefined
     ? undefined
@@ -135,5 +139,6 @@ export async function reportOnCluster(
     ["files", change?.files ?? []],
     ["change", change?.lines ?? []],
   ];
-  return assembleReport({ nodes: cluster.nodes, proposal, sections, diffs: change?.diffs ?? [] });
+  const diffs = change?.diffs ?? [];
+  return assembleReport({ nodes: cluster.nodes, proposal, sections, diffs, accepted });
 }

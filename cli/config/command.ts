@@ -188,7 +188,8 @@ function convertCommand(): CommandUnknownOpts {
     .action(withPlainErrors(async (file: string, flags: { readonly talosVersion?: string }) => {
       const { migrateConfig } = await import("../../talos/config/convert/migration.ts");
       const text = readText(file);
-      const { config, kept } = inFile(file, () => migrateConfig(text, flags.talosVersion));
+      const { config, kept, notice } = inFile(file, () => migrateConfig(text, flags.talosVersion));
+      if (notice !== undefined) console.error(`${file}: ${notice}`);
       for (const { field, reason } of kept) console.error(`${file}: kept ${field}: ${reason}`);
       writeOutput(config);
     }));

@@ -1,5 +1,5 @@
 # A GitHub workflow that comments on each pull request with what it does to the Talos nodes.
-# It needs no secrets. Set the repository variable BATUTA_URL to your copy of the executable.
+# It needs no secrets. Set BATUTA_URL below to your copy of the executable.
 name: Check Talos
 on:
   pull_request:
@@ -22,7 +22,8 @@ jobs:
           persist-credentials: false
       - name: Install
         env:
-          BATUTA_URL: ${{ vars.BATUTA_URL }}
+          # A fork's pull request gets no repository variables.
+          BATUTA_URL: https://downloads.example.org/batuta
         run: |
           mkdir bin
           curl -fsSL -o bin/batuta "$BATUTA_URL"

@@ -58,7 +58,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
   actionRequired: `
     MembersNotReadopted InstallationNotConfirmed EtcdNotFoundAfterRestore
     NodeUnreachable EtcdUnavailable EtcdMemberDown EtcdNotRedundant StorageDegraded OtherSecrets
-    FileWithoutNode InstallerImage EtcdVersionChanges EtcdRestarts UnknownFlag UpgradeFirst
+    FileWithoutNode InstallerImage EtcdVersionChanges EtcdRestarts UnknownFlag NodeLosesNetwork UpgradeFirst
     MachineKeepsRestarting ConnectionUnstable
     NodePressure TalosDiagnostic VolumeFailed BootWaitsForService VarFillingUp
     EtcdPeerAddressChanged TalosVersionDiffers ControlPlaneOnDHCP InstallImagePinned

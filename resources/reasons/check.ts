@@ -47,10 +47,6 @@ export const CheckReason = defineReasons({
     "Talos restarts etcd for the change, without regard to the other members.",
     'Apply it to one control plane at a time, and check "talosctl etcd status" before the next.',
   ),
-  UnknownFlag: finding(
-    "A Kubernetes component may not know an extra argument.",
-    "Check that your version of Kubernetes has it.",
-  ),
   UpgradeFirst: finding(
     "Only the new Talos version accepts the configuration.",
     "Upgrade Talos before you apply it.",

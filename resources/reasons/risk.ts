@@ -103,6 +103,17 @@ export const RiskReason = defineReasons({
     Fitted.undoWaitingConfig,
     approve("Remove the extension, and approve the risk."),
   ),
+  NodeLosesNetwork: risk(
+    "The configuration would leave a machine without an address or a default route. It only warns if a platform, a kernel argument or another link may supply them.",
+    "Add DHCP, or an address and a default route, to the config patch.",
+    Fitted.undoWaitingConfig,
+    approve("Approve the risk, if the machine gets its network in another way."),
+  ),
+  UnknownFlag: risk(
+    "The kubelet or a control plane component would get an extra argument that its version does not have. It only warns for a custom image, or a version whose flags are unknown.",
+    "Correct or remove the flag in the config patch.",
+    Fitted.undoWaitingConfig,
+  ),
   NoMatchingAddress: risk(
     "The subnets of the configuration leave the kubelet or etcd without an address.",
     "Correct the subnet in the config patch.",

@@ -60,3 +60,9 @@ export function isUnknownTalos(talos: string): boolean {
 export function hasEtcdControllers(talos: string): boolean {
   return talosMinor(talos) >= 15;
 }
+
+/** Words a finding about an unknown version as one about the last known one. */
+export function asOlderRule(message: string, talosVersion: string): string {
+  const talos = talosVersion.replace(/^v/, "");
+  return `not checked for Talos ${talos}; on 1.${LAST_KNOWN_MINOR}, ${message}`;
+}

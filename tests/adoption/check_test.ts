@@ -94,7 +94,7 @@ async function previewsPatches({ file, expect }: Fixture): Promise<void> {
       /^\+ +vm.swappiness/m,
     ],
     ["machine: {}", 0, /change nothing/],
-    ["machine: {kubelet: {extraArgs: {api-token: hidden-in-a-flag}}}", 0, /^\+ +api-token/m],
+    ["machine: {kubelet: {extraArgs: {api-token: hidden-in-a-flag}}}", 1, /^\+ +api-token/m],
     ["machine: {pasword: hidden-by-a-typo}", 1, /SERIOUS .*pasword/],
     ["machine: {token: hidden-token.0123456789}", 3, /not checked .*machine.token/],
     ["machine: {nodeLabels: {'a b': c}}", 1, /SERIOUS .*a b/],

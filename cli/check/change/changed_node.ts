@@ -38,6 +38,11 @@ export function unchanged(
   return { ...node, wanted: node.config, target, errors };
 }
 
+/** The later of the versions that a node runs before and after the change. */
+export function newestTalosOf({ talosVersion, target = talosVersion }: ChangedNode): string {
+  return isLowerVersion(target, talosVersion) ? talosVersion : target;
+}
+
 /** The Talos version in the tag of a configuration's installer. */
 export function installerVersionOf(
   documents: Parameters<typeof installerOf>[0],

@@ -16,6 +16,8 @@ import {
   type SettingChange,
 } from "../../../talos/config/effects/settings.ts";
 import { nameSettings, WHEN } from "../../../talos/config/effects/warnings.ts";
+import { isNewerThanSchema } from "../../../talos/config/schema/unknown_document.ts";
+import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import { CheckReason } from "../../../resources/reasons/check.ts";
 import { isUnknownTalos } from "../../../resources/talos/minors.ts";
@@ -27,7 +29,8 @@ import {
   NEEDS_NEWER_BATUTA,
   notChecked,
 } from "../report.ts";
-import type { ChangedNode } from "./changed_node.ts";
+import { uncheckedOn } from "../unknown_talos.ts";
+import { type ChangedNode, newestTalosOf } from "./changed_node.ts";
 import { checkIdentity } from "./identity.ts";
 
 /** A document that comes or goes is named in place of its fields. */
@@ -42,6 +45,17 @@ function subjectOf(all: readonly SettingChange[]): string {
 }
 
 const TRY_FIRST = 'A mistake in it can cut the node off: apply it with "--mode=try" first.';
+
+/** Try mode shows nothing about a change that waits for a boot, or that is known to cut a node off. */
+function isWorthTrying(changes: readonly SettingChange[], risks: readonly Risk[]): boolean {
+  const isLost = risks.some(({ reason, isSerious }) =>
+    isSerious && reason.code === RiskReason.NodeLosesNetwork.code
+  );
+  return !isLost &&
+    changes.some(({ effect: { isTried, sparesTalosApi, timing } }) =>
+      isTried && !sparesTalosApi && timing !== "nextBoot"
+    );
+}
 
 /** The fields of the cluster's identity, in both forms. */
 const IDENTITY = new RegExp(
@@ -86,7 +100,7 @@ function whyReboot(
   risks: readonly Risk[],
 ): string | undefined {
   const fields = needsExplicitReboot(version) ? [] : rebootingChanges(
-    { documents: parseDocuments(encodeConfig(loadConfig(config))) },
+    { documents: parseDocuments(config) },
     { documents: parseDocuments(wanted) },
   );
   if (fields.length > 0) return `Talos reboots the node for the change of ${listedNames(fields)}`;
@@ -97,13 +111,25 @@ function whyReboot(
 }
 
 export function describeEffects(node: ChangedNode, risks: readonly Risk[]): CheckLine[] {
-  const { config, wanted, talosVersion, target = talosVersion, refusal } = node;
+  const { wanted, talosVersion, target = talosVersion, refusal } = node;
+  // The diff compares the same encoding, in which `1m` and `1m0s` are equal.
+  const config = encodeConfig(loadConfig(node.config));
   const identity = checkIdentity(config, wanted);
   const changes = changedSettings(config, wanted)
     .filter((change) => identity.length + risks.length > 0 || !isMovedIdentity(change));
   const version = refusal === undefined ? talosVersion : target;
-  const reboot = whyReboot(node, version, changes, risks);
-  const unknown = changes.filter(({ effect }) => effect.isRebootUnknown);
+  const unchecked = uncheckedOn(
+    newestTalosOf(node),
+    `the validation, effects, reboots and risks of ${subjectOf(changes)}`,
+  );
+  if (unchecked.length > 0) {
+    return [...identity, ...unchecked, ...describeEtcdRestart(config, version, changes)];
+  }
+  const reboot = whyReboot({ ...node, config }, version, changes, risks);
+  // A known version refuses an unknown setting, so its removal changes nothing on a node.
+  const unknown = changes.filter(({ effect, after }) =>
+    effect.isRebootUnknown && (after !== "" || isNewerThanSchema(talosVersion))
+  );
   return [
     ...identity,
     ...refusal === undefined ? [] : [
@@ -124,7 +150,7 @@ export function describeEffects(node: ChangedNode, risks: readonly Risk[]): Chec
       : [lineOf(
         "info",
         { code: "NoReboot", message: `Talos accepts ${subjectOf(changes)} without a reboot` },
-        changes.some(({ effect }) => effect.isTried) ? TRY_FIRST : "",
+        isWorthTrying(changes, risks) ? TRY_FIRST : "",
       )],
     ...describeEtcdRestart(config, version, changes),
     ...describeDelays(onTalos(changes, version), reboot !== undefined),

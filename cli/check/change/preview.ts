@@ -10,6 +10,7 @@ import { whyConfigUnread } from "../node_config.ts";
 import { pairWithFiles } from "../rendered/pairs.ts";
 import { type CheckLine, linesOf, type NodeDiff, notChecked, onEachNode } from "../report.ts";
 import { concealedConfig, writeOnlyValuesOf } from "../secrets.ts";
+import { linesOnTalos } from "../unknown_talos.ts";
 import { type ChangedNode, type KnownNode, sortedLike, unchanged } from "./changed_node.ts";
 import { identityOf, writtenValuesOf } from "./identity.ts";
 import { withPatches } from "./patches.ts";
@@ -91,7 +92,7 @@ export async function previewChange(
     ? []
     : nodes.filter(({ config, wanted, errors }) => wanted === config && errors.length === 0);
   const lines = [
-    ...onEachNode(all, ({ errors }) => errors),
+    ...onEachNode(all, (node) => linesOnTalos(node.errors, node.target ?? node.talosVersion)),
     ...onEachNode(unpatched, () => linesOf("info", "NoChange", "the patches change nothing")),
     ...await reportRisks(all.filter(({ isNew, errors }) => !isNew || errors.length === 0), list),
     ...reportTalosUpgrade(nodes, running),

@@ -7,7 +7,7 @@ import { createMask } from "../secrets.ts";
 import { reportBoot } from "../sections/boot.ts";
 import { previewProposal, type ProposalPreview } from "./preview.ts";
 
-const NEWER_TALOS = "1.14.99";
+const NEWER_TALOS = "1.15.99";
 
 function configWith(fields: string): string {
   return `version: v1alpha1
@@ -31,6 +31,7 @@ function clusterOf(
     storedConfig: config,
     talosVersion,
     addresses: [],
+    addressSpecs: [],
     links: [],
     volumes: new Map(),
     ...more,

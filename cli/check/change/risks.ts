@@ -10,6 +10,7 @@ import { nodeNameOf } from "../../../controllers/safety/config_risk/node_name.ts
 import { schedulingChangeOf } from "../../../controllers/safety/config_risk/scheduling.ts";
 import type { ConfigSummary } from "../../../controllers/safety/config_risk/summary.ts";
 import { addressValueOf } from "../../../controllers/safety/config_risk/unique_values.ts";
+import { risksOnTalos } from "../../../controllers/safety/config_risk/unknown_talos.ts";
 import { findVirtualIpRisks } from "../../../controllers/safety/config_risk/virtual_ips.ts";
 import { assumedVolumesOf } from "../../../controllers/safety/config_risk/volume_record.ts";
 import { readPlacementWithStrategies } from "../../../controllers/safety/evidence/shared_placement.ts";
@@ -33,9 +34,9 @@ import {
   notChecked,
   onEachNode,
 } from "../report.ts";
-import type { ChangedNode } from "./changed_node.ts";
+import { uncheckedOn } from "../unknown_talos.ts";
+import { type ChangedNode, newestTalosOf } from "./changed_node.ts";
 import { describeEffects } from "./effects.ts";
-import { checkFlags } from "./flags.ts";
 
 type Summarized = ChangedNode & Readonly<Record<"before" | "after", ConfigSummary>>;
 type Lister = LiveCluster["list"];
@@ -103,6 +104,12 @@ function findRisks(node: Summarized, members: Members, network: Network | undefi
       peers: members.peers.filter((peer) => peer.node !== node),
       network,
       node: { name: nodename, domain: domainname, addresses },
+      reported: live && {
+        platform: live.platform ?? "",
+        cmdline: live.cmdline ?? "",
+        addresses,
+        addressSpecs: live.addressSpecs,
+      },
       takenName: isTaken ? name : undefined,
       shared: after.uniqueValues.filter((value) => isNew || !before.uniqueValues.includes(value))
         .map((value) => ({ value, holders: countOthers(members.byValue.get(value)) }))
@@ -180,10 +187,13 @@ export async function reportRisks(
   return [
     ...unread,
     ...onEachNode(all.filter(isChanged), (node) => {
-      const risks = findRisks(node, members, network);
+      const talos = newestTalosOf(node);
+      const risks = risksOnTalos(findRisks(node, members, network), talos);
       return [
         ...risks.map(lineOfConfigRisk),
-        ...node.isNew ? [] : [...checkFlags(node), ...describeEffects(node, risks)],
+        ...node.isNew
+          ? uncheckedOn(talos, "the validation and risks of the file")
+          : describeEffects(node, risks),
       ];
     }),
     ...list === undefined ? [] : [

@@ -15,6 +15,8 @@ import {
 } from "../../../talos/config/kubernetes_components.ts";
 import { create } from "@bufbuild/protobuf";
 import { readPlacementNode } from "../../../adapters/kubernetes/placement_objects.ts";
+import { isUnknownTalos } from "../../../resources/talos/minors.ts";
+import { uncheckedOn } from "../unknown_talos.ts";
 import { reportImageRisks } from "./image.ts";
 import { type ChangedNode } from "./changed_node.ts";
 import { type LiveCluster, type LiveNode } from "../live_cluster.ts";
@@ -95,7 +97,7 @@ function checkDowngrade(
 }
 
 function checkInstaller(config: string, target: string): CheckLine[] {
-  const isGone = talosMinor(target) >= 14 &&
+  const isGone = talosMinor(target) >= 14 && !isUnknownTalos(target) &&
     installerOf(parseDocuments(config)).startsWith("ghcr.io/siderolabs/installer");
   return !isGone ? [] : [
     lineOfReason(
@@ -132,7 +134,12 @@ function reportTalosVersion(
   const refused = (problem: string | undefined) =>
     linesOf("serious", "TalosPreCheckFailed", problem);
   return [
-    ...kubernetes.flatMap((version) => refused(whyNoKubernetesOn(target, version))),
+    ...isUnknownTalos(target)
+      ? uncheckedOn(
+        target,
+        "the upgrade path, the supported Kubernetes versions, and whether the configurations stay valid",
+      )
+      : kubernetes.flatMap((version) => refused(whyNoKubernetesOn(target, version))),
     ...kubernetes.length > 0
       ? []
       : [notChecked("the support for Kubernetes", "its running version is unknown")],
@@ -145,7 +152,9 @@ function reportTalosVersion(
       const hasOtherEtcd = role === "controlplane" && changesEtcd(talos, target) &&
         !pinsEtcdImage(config);
       return [
-        ...refused(whyVersionUnfit(target, { talos, bootsUki, config })),
+        ...isUnknownTalos(target)
+          ? []
+          : refused(whyVersionUnfit(target, { talos, bootsUki, config })),
         ...checkDowngrade("Talos", talos, target),
         ...linesOf(
           "info",
@@ -170,6 +179,24 @@ function reportTalosVersion(
   ];
 }
 
+/** No node can have run a base whose Kubernetes its Talos does not support. */
+function describeRevert(
+  nodes: readonly ChangedNode[],
+  newest: string,
+  target: string,
+): CheckLine | undefined {
+  const isPossible = isLowerVersion(target, newest) &&
+    nodes.every(({ live, talosVersion }) =>
+      live === undefined && !isUnknownTalos(talosVersion) &&
+      whyNoKubernetesOn(talosVersion, target) === undefined
+    );
+  const causes = nodes.map(({ talosVersion }) => whyNoKubernetesOn(talosVersion, newest));
+  if (!isPossible || causes.includes(undefined)) return undefined;
+  const message = `the base is invalid (${causes[0]}), so Kubernetes ${target} counts as a revert`;
+  const nextStep = "If the nodes run a later Talos than their installer names, pass --talos.";
+  return lineOf("warning", { code: "InvalidBase", message }, nextStep);
+}
+
 /** Kubernetes is upgraded after Talos, so a node's target replaces its running version. */
 export async function reportKubernetesUpgrade(
   nodes: readonly ChangedNode[],
@@ -184,6 +211,8 @@ export async function reportKubernetesUpgrade(
   if (running.every((each) => each === target)) {
     return linesOf("info", "NoChange", `Kubernetes ${target} runs already`);
   }
+  const revert = describeRevert(nodes, running.at(-1) ?? version, target);
+  if (revert !== undefined) return [revert];
   const step = whyNoKubernetesStep(version, target);
   if (step !== undefined) return refused(step);
   const rollout = create(KubernetesRolloutSpecSchema, {
@@ -200,9 +229,13 @@ export async function reportKubernetesUpgrade(
         absence: undefined,
         running: {},
       };
-      return checkMachine(member, parseDocuments(wanted), talos ?? talosVersion, rollout).flatMap(
-        refused,
-      );
+      const system = talos ?? talosVersion;
+      // Without a Talos version, the range of Kubernetes versions is not checked.
+      const known = isUnknownTalos(system) ? "" : system;
+      return [
+        ...checkMachine(member, parseDocuments(wanted), known, rollout).flatMap(refused),
+        ...uncheckedOn(system, `whether Talos supports Kubernetes ${target}`),
+      ];
     }),
     ...list === undefined ? [] : await attemptCheck(
       "removed APIs",

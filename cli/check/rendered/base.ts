@@ -57,6 +57,7 @@ function judgedBy(base: Rendering, rendering: Rendering): Rendering {
 export async function reportOnBase(
   paths: readonly string[],
   proposal: Proposal,
+  accepted: ReadonlySet<string>,
 ): Promise<CheckReport> {
   const base = await readRendering("--base", paths);
   if (base.files.length === 0) {
@@ -91,6 +92,7 @@ export async function reportOnBase(
     nodes: nodes.map((node) => ({ ...node, address: node.addresses[0]?.split("/")[0] ?? "" })),
     proposal: own,
     diffs,
+    accepted,
     sections: [
       ["files", [
         ...files,

@@ -1,69 +1,20 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { dirname, join } from "node:path";
 import { encodeConfig, loadConfig } from "../../../talos/config/config_load.ts";
 import { migrateConfig } from "../../../talos/config/convert/migration.ts";
 import { newBundle, renderConfig } from "../../../talos/config/convert/testing.ts";
-import { redactConfig, secretsOfConfig } from "../../../talos/config/redact.ts";
-import type { ProposalOptions } from "../change/proposal.ts";
-import { formatCheckReport } from "../print.ts";
-import { exitCodeOfReport } from "../report.ts";
-import { reportOnFiles } from "../run.ts";
-
-type Files = Readonly<Record<string, string>>;
-
-const [bundle, otherBundle] = [await newBundle(), await newBundle()];
-const SYSCTL = "machine: {sysctls: {vm.swappiness: '1'}}";
-
-function named(hostname: string, host: number): string {
-  return `machine: {network: {interfaces: [{interface: eth0, addresses: [192.0.2.${host}/24]}]}}
----
-{apiVersion: v1alpha1, kind: HostnameConfig, hostname: ${hostname}, auto: "off"}`;
-}
-
-function cluster(patches: readonly string[] = [], keys = bundle, version?: string) {
-  return {
-    "c-cp.yaml": renderConfig(keys, "controlplane", [named("cp", 1), ...patches], version),
-    "c-w1.yaml": renderConfig(keys, "worker", [named("w1", 2), ...patches], version),
-    "c-w2.yaml": renderConfig(keys, "worker", [named("w2", 3), ...patches], version),
-  };
-}
-
-const BASE = cluster();
-
-async function compare(base: Files, config: Files, options: ProposalOptions = {}) {
-  await using cleanup = new AsyncDisposableStack();
-  const root = cleanup.adopt(
-    await Deno.makeTempDir(),
-    (path) => Deno.remove(path, { recursive: true }),
-  );
-  for (const [folder, files] of Object.entries({ base, config })) {
-    for (const [name, text] of Object.entries(files)) {
-      Deno.mkdirSync(dirname(join(root, folder, name)), { recursive: true });
-      Deno.writeTextFileSync(join(root, folder, name), text);
-    }
-  }
-  const report = await reportOnFiles([join(root, "base")], {
-    config: [join(root, "config")],
-    ...options,
-  });
-  const text = formatCheckReport(report);
-  for (const keys of [bundle, otherBundle]) {
-    for (const secret of secretsOfConfig(renderConfig(keys, "controlplane"))) {
-      assert.ok(!text.includes(secret) && !text.includes("PRIVATE KEY"), text);
-    }
-  }
-  const change = report.findings.filter(({ section }) => section === "change");
-  return {
-    text,
-    code: exitCodeOfReport(report),
-    codes: change.map(({ code }) => code),
-    lines: report.diffs.map(({ diff }) =>
-      diff.match(/^[+-].*/gm)?.map((line) => line.replace(/ +/, ""))
-    ),
-  };
-}
+import { redactConfig } from "../../../talos/config/redact.ts";
+import {
+  BASE,
+  bundle,
+  cluster,
+  compare,
+  type Files,
+  named,
+  otherBundle,
+  SYSCTL,
+} from "./testing.ts";
 
 Deno.test("an unchanged rendering is silent, whatever its names, order, line ends and secrets", async () => {
   const [main, ...others] = loadConfig(BASE["c-w1.yaml"]).map((each) => encodeConfig([each]));
@@ -76,7 +27,7 @@ Deno.test("an unchanged rendering is silent, whatever its names, order, line end
     "talosconfig": "context: a",
   }];
   for (const files of renderings) {
-    const { text, ...rest } = await compare(BASE, files);
+    const { text, report: _report, ...rest } = await compare(BASE, files);
     assert.deepEqual(rest, { code: 0, codes: [], lines: [] }, text);
     assert.match(text, /not checked .*--base reads no cluster/);
     assert.doesNotMatch(text, /^ +warning/m);
@@ -85,7 +36,7 @@ Deno.test("an unchanged rendering is silent, whatever its names, order, line end
 
 Deno.test("secrets that were generated anew leave only the real change", async () => {
   for (const version of ["v1.13.2", "v1.14.1"]) {
-    const { text, ...rest } = await compare(
+    const { text, report: _report, ...rest } = await compare(
       cluster([SYSCTL], bundle, version),
       cluster([], otherBundle, version),
     );
@@ -252,13 +203,13 @@ Deno.test("new versions in a rendering get the pre-checks of their upgrades", as
   assert.match(text, /machine.install.image takes effect only at the next installation or upgrade/);
 });
 
-Deno.test("a new flag that its component does not know is a warning", async () => {
+Deno.test("a new flag that its component does not know is serious", async () => {
   const flags = "cluster: {apiServer: {extraArgs: {api_audiences: a, api-audience: a}}}";
   const { text, code } = await compare(BASE, cluster([flags]));
-  assert.deepEqual(text.match(/warning .* --[\w-]+/g), [
-    "warning      cp: kube-apiserver 1.34 has no flag --api-audience",
+  assert.deepEqual(text.match(/SERIOUS .*? --[\w-]+/g), [
+    "SERIOUS      cp: kube-apiserver 1.34 has no flag --api-audience",
   ]);
-  assert.equal(code, 0);
+  assert.equal(code, 1);
   assert.deepEqual((await compare(cluster([flags]), cluster([flags, SYSCTL]))).codes, ["NoReboot"]);
 });
 

@@ -3,6 +3,7 @@
 /** Gives each node its rendered file, and reports the files and nodes that are left over. @module */
 
 import { listConfigErrors } from "../../../talos/config/validate/validate.ts";
+import { isNewerThanSchema } from "../../../talos/config/schema/unknown_document.ts";
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import {
@@ -20,6 +21,7 @@ import { type CheckLine, lineOfReason, linesOf, notChecked, onEachNode } from ".
 import type { RenderedFile, Rendering } from "./files.ts";
 import { type MatchedNode, matchFiles } from "./match.ts";
 import { nodeOfFile } from "./node_of_file.ts";
+import { correctBase } from "./correction.ts";
 import { findStrayFiles } from "./stray_keys.ts";
 
 interface Pairing {
@@ -34,6 +36,8 @@ interface PairedNode extends ChangedNode {
   readonly hasOtherKeys?: boolean;
   /** Its file has another Talos CA than the other files of its cluster. */
   readonly isStray?: boolean;
+  /** Why Talos cannot load its base, which the file corrects. */
+  readonly baseError?: string | undefined;
 }
 
 const OTHER_KEYS = "the files have other keys and certificates than";
@@ -54,8 +58,21 @@ function refusalsOf(file: RenderedFile, version: string, error?: CodedError): Ch
   return (errors.length > 0 || !error ? errors : [formatError(error)]).flatMap(invalid);
 }
 
-function pair(node: KnownNode, file: RenderedFile, { talos, change }: Pairing): PairedNode {
-  if (file.text === node.config || whyConfigUnread(node)) return change(node);
+/** No node can have had a base that its Talos does not load, unless that Talos is unknown. */
+function pairWithRefusedBase(node: KnownNode, file: RenderedFile, pairing: Pairing): PairedNode {
+  const { config: base, talosVersion, live } = node;
+  const config = live || isNewerThanSchema(talosVersion)
+    ? undefined
+    : correctBase(base, file.text, talosVersion);
+  if (config === undefined) return pairing.change(node);
+  const [baseError] = listConfigErrors(base, talosVersion).flatMap(invalid);
+  return { ...pair({ ...node, config }, file, pairing), baseError: baseError?.message };
+}
+
+function pair(node: KnownNode, file: RenderedFile, pairing: Pairing): PairedNode {
+  const { talos, change } = pairing;
+  if (file.text === node.config) return change(node);
+  if (whyConfigUnread(node)) return pairWithRefusedBase(node, file, pairing);
   const target = talos ?? announcedUpgrade(node, file.documents);
   const rekeyed = attempt(() => withKeysOf(node.config, file.text));
   if (rekeyed instanceof CodedError) {
@@ -133,6 +150,13 @@ export function pairWithFiles(
   const lines = [
     ...unreadable.flatMap(({ problem }) => invalid(problem)),
     ...onEachNode([...nodes, ...added], describeKeys),
+    ...onEachNode(nodes, ({ baseError }) =>
+      linesOf(
+        "warning",
+        "InvalidBase",
+        baseError &&
+          `Talos refuses the base (${baseError}), so the corrected values are not compared`,
+      )),
     ...onEachNode(
       added,
       () => [

@@ -3,6 +3,7 @@
 /** Inserts write-only secrets into a patched configuration, and validates the result. @module */
 
 import { CodedError } from "../../../lib/base/errors.ts";
+import { asOlderRule, isUnknownTalos } from "../../../resources/talos/minors.ts";
 import { loadConfig } from "../../../talos/config/config_load.ts";
 import { adviseOnConflicts } from "../../../talos/config/convert/advice.ts";
 import { parseContract, since } from "../../../talos/config/contract.ts";
@@ -53,5 +54,7 @@ export function completeConfig(
     path + (messages.has(message) ? message : HIDDEN_REASON) +
     (advice.has(message) ? ` (${advice.get(message)})` : "")
   );
-  throw new CodedError("invalidArgument", `Cannot generate configuration: ${reasons.join("; ")}`);
+  const cause = reasons.join("; ");
+  const message = isUnknownTalos(reader.talos) ? asOlderRule(cause, reader.talos) : cause;
+  throw new CodedError("invalidArgument", `Cannot generate configuration: ${message}`);
 }

@@ -6,6 +6,8 @@ import { withoutSecretVersions } from "../../../talos/config/secret_values.ts";
 import type { Network } from "../network/description.ts";
 import { cniPortsOf, findKubeProxyRisks } from "./network_rules.ts";
 import type { Risk } from "../risk_decision.ts";
+import { findConnectivityRisks, type ReportedNetwork } from "./connectivity.ts";
+import { findFlagRisks } from "./flags.ts";
 import { findFirewallRisks, findServerLockouts, type Peer } from "./firewall.ts";
 import { findSubnetOverlaps, findUnmatchedSubnets, predictNodeIps } from "./node_addresses.ts";
 import { findNodeRisks } from "./node_change.ts";
@@ -14,7 +16,7 @@ import { duplicateNameRisk } from "./node_name.ts";
 import { findRemovalRisks } from "./removals.ts";
 import { findRollbackRisks } from "./rollback_risks.ts";
 import { findSettingRisks, RUNNING_FLANNEL } from "./settings.ts";
-import type { ConfigSummary } from "./summary.ts";
+import { type ConfigSummary, summarizeRedacted } from "./summary.ts";
 import { addressValueOf, type SharedValue, sharedValueRisk } from "./unique_values.ts";
 import { keyOfValue, riskOfValue } from "./values.ts";
 import {
@@ -45,6 +47,8 @@ export interface ConfigRiskFacts {
   /** Flannel is disabled, but has not been deleted. */
   readonly runsFlannel?: boolean | undefined;
   readonly node?: NodeFacts;
+  /** Absent if only the configurations are known. */
+  readonly reported?: ReportedNetwork | undefined;
   /** The wanted node name, if another member has or wants it. */
   readonly takenName?: string | undefined;
   /** The new addresses and IDs of the machine that another member has or wants. */
@@ -110,8 +114,12 @@ export function findConfigRisks(facts: ConfigRiskFacts): Risk[] {
       ? findUnsignedTpmRisks(wanted.volumes, applied?.volumes, volumes !== undefined)
       : [],
     ...findValueRisks(facts),
-    // A rollback restores documents that the machine has run.
-    ...facts.isRollback ? [] : findUnknownDocumentRisks(wanted.unknown, applied?.unknown, !own),
+    // A rollback restores settings that the machine has run.
+    ...facts.isRollback ? [] : [
+      ...findUnknownDocumentRisks(wanted.unknown, applied?.unknown, !own),
+      ...findFlagRisks(wanted.unknownFlags, applied?.unknownFlags),
+      ...findConnectivityRisks(wanted, applied ?? summarizeRedacted(""), facts.reported),
+    ],
     ...facts.isRollback && own
       ? findRollbackRisks(wanted, {
         ...own,

@@ -50,6 +50,7 @@ import { findLastChange } from "../../config/last_change.ts";
 import { ACCEPTANCE, findRiskHold, type LocatedRisk, type Risk } from "../risk_decision.ts";
 import { CLAIM_SOURCES, readClaimRisks } from "./claimed_addresses.ts";
 import { type ConfigRiskFacts, findConfigRisks } from "./config_risks.ts";
+import { CONNECTIVITY_SOURCES, readReportedNetwork } from "./connectivity.ts";
 import { driftRisk, findDriftRisks } from "./drift.ts";
 import { FLANNEL } from "../network/description.ts";
 import { findServerLockouts, isFiltering, type Peer } from "./firewall.ts";
@@ -58,6 +59,7 @@ import { findNodeRisks, type NodeChange, nodeChangeOf } from "./node_change.ts";
 import { findTakenName, NODE_SOURCES, readNodeFacts } from "./node_facts.ts";
 import { type ConfigSummary, summarize, summarizeRedacted } from "./summary.ts";
 import { findSharedValues } from "./unique_values.ts";
+import { risksOnTalos } from "./unknown_talos.ts";
 import { riskOfValue } from "./values.ts";
 import { LINK_SOURCES, readVirtualIpRisks } from "./virtual_ips.ts";
 import { assumedVolumesOf, hasOwnVolumes, isAssumptionUnsafe } from "./volume_record.ts";
@@ -79,6 +81,7 @@ const SOURCES = {
   node: NODE_SOURCES,
   claims: CLAIM_SOURCES,
   links: LINK_SOURCES,
+  connectivity: CONNECTIVITY_SOURCES,
   listed: LISTED_SOURCES,
   survey: unread(parent(ClusterSurvey, LABEL_CLUSTER)),
   volumes: one(MachineVolumeStatus),
@@ -209,6 +212,7 @@ export async function readConfigRisks(
     controlPlanes: bootstrap?.spec.bootstrapped ? controlPlanes.map(appliedOf) : undefined,
     peers: changesFirewall ? await readPeers(machine, reader) : [],
     node,
+    reported: await readReportedNetwork(machine, reader),
     network: (await reader.find(ClusterSurvey, cluster))?.spec.network,
     runsFlannel: manifests?.spec.disabledAddons.includes(FLANNEL),
     takenName: await findTakenName(machine, wanted.naming, reader),
@@ -221,7 +225,7 @@ export async function readConfigRisks(
     ),
     isUnsigned: security?.spec.pcrSigningKeyFingerprint === "" && !security.spec.secureBoot,
   });
-  return [
+  const all = [
     ...risks,
     ...findDriftRisks(status, wanted.redacted),
     ...await readClaimRisks(machine, wanted, isConfigured(status) ? applied : undefined, reader),
@@ -232,6 +236,7 @@ export async function readConfigRisks(
       reader,
     ),
   ];
+  return risksOnTalos(all, (await reader.find(MachineStatus, id))?.spec.talosVersion ?? "");
 }
 
 /** Whether a configuration that a running machine does not have yet would stop its pods. */
@@ -324,6 +329,7 @@ const OF_MEMBERS = {
   node: NODE_SOURCES,
   claims: CLAIM_SOURCES,
   links: LINK_SOURCES,
+  connectivity: CONNECTIVITY_SOURCES,
   listed: LISTED_SOURCES,
 };
 

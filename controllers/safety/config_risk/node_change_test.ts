@@ -34,7 +34,10 @@ Deno.test("a host name is a risk only if it renames the Node", () => {
 
 Deno.test("the kubelet and etcd keep an address", () => {
   const link = (address: string) =>
-    document("LinkConfig", `name: eth0, addresses: [{address: ${address}}]`);
+    document(
+      "LinkConfig",
+      `name: eth0, addresses: [{address: ${address}}], routes: [{gateway: 10.5.0.1}]`,
+    );
   const forms = [
     (list: string) => `machine: {kubelet: {nodeIP: {validSubnets: [${list}]}}}`,
     (list: string) => document("KubeNodeConfig", `nodeIP: {validSubnets: [${list}]}`),

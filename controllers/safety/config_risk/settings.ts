@@ -33,6 +33,8 @@ interface Setting {
   allows?(before: readonly string[], after: readonly string[]): boolean;
   /** Whether the change is refused; by default, it can be acknowledged. */
   isCertain?(before: readonly string[], after: readonly string[]): boolean;
+  /** Whether only an unusual past of the cluster makes the change harmful. */
+  isUnlikely?(before: readonly string[], after: readonly string[]): boolean;
 }
 
 /** The values of the settings that a configuration has, by name. */
@@ -82,6 +84,21 @@ function encryptionKeysOf(documents: Documents): string[] {
         ? provider
         : pickList(value, "keys").map((key) => `${provider} ${pickText(key, "name")}`)
     );
+}
+
+/** The fingerprints of etcd's issuing CA, and then of those that it also accepts. */
+function etcdAuthoritiesOf(documents: Documents): string[] {
+  return [
+    ...textsOf(mainValueOf(documents, "cluster.etcd.ca.crt")).map((crt) => atob(crt)),
+    ...textsOf(valueOf(documents, "EtcdCAConfig", "issuingCA.cert")),
+    ...textsOf(valueOf(documents, "EtcdCAConfig", "acceptedCAs")),
+  ].map((pem) => createHash("sha256").update(pem.trim()).digest("hex").slice(0, 12));
+}
+
+/** Only a cluster that once ran without encryption has Secrets that need `identity`. */
+function losesOnlyFallback(before: readonly string[], after: readonly string[]): boolean {
+  return before[0] !== "identity" &&
+    before.every((key) => key === "identity" || after.includes(key));
 }
 
 function cniOf(documents: Documents): string[] {
@@ -164,18 +181,19 @@ const SETTINGS: readonly Setting[] = [{
   name: "the fingerprint of etcd's CA",
   loss: "the other members reject a changed member, and etcd loses its quorum",
   isOfControlPlane: true,
-  read: (documents) =>
-    [
-      ...textsOf(mainValueOf(documents, "cluster.etcd.ca.crt")).map(atob),
-      ...textsOf(valueOf(documents, "EtcdCAConfig", "issuingCA.cert")),
-    ].map((crt) => createHash("sha256").update(crt.trim()).digest("hex").slice(0, 12)),
+  read: etcdAuthoritiesOf,
+  // In a rotation, the members accept a CA before it issues, and until it has stopped.
+  allows: (before, after) => before.includes(after[0] ?? "") && after.includes(before[0] ?? ""),
 }, {
   name: "the encryption of Secrets in etcd",
   loss: "Secrets that a removed provider wrote become unreadable",
+  advice:
+    "keep the provider until all Secrets are rewritten; identity has written only those that were stored without encryption",
   isOfControlPlane: true,
   read: encryptionKeysOf,
   allows: (before, after) => before.every((key) => after.includes(key)),
   isCertain: (before, after) => before.some((key) => key !== "identity" && !after.includes(key)),
+  isUnlikely: losesOnlyFallback,
 }, {
   ...flagSetting(
     "encryption-provider-config",
@@ -210,7 +228,7 @@ export function findSettingRisks(
   running: readonly Settings[],
   network?: Network,
 ): Risk[] {
-  return SETTINGS.flatMap(({ name, loss: lossOf, advice, allows, isCertain }) => {
+  return SETTINGS.flatMap(({ name, loss: lossOf, advice, allows, isCertain, isUnlikely }) => {
     const [before, after] = [applied.get(name), wanted.get(name)];
     if (before === undefined || after === undefined || allows?.(before, after)) return [];
     const [from, to] = [before, after].map((values) => values.join(", ") || "its default");
@@ -221,6 +239,7 @@ export function findSettingRisks(
       advice: advice ??
         "keep the previous value and the patch that sets it, or create a new cluster",
       isCertain: isCertain?.(before, after) ?? false,
+      isUnlikely: isUnlikely?.(before, after) ?? false,
       change: JSON.stringify([name, from, to]),
     };
   });

@@ -8,8 +8,11 @@ import { type ConfigDocument, parseDocuments } from "../../../talos/config/docum
 import { type NodeMetadata, nodeMetadataOf } from "../../../talos/config/node_metadata.ts";
 import { secretsHeaderOf } from "../../../talos/config/secret_values.ts";
 import { documentsOf, redactedText } from "../../config/config_text.ts";
+import { findRefusedProbes } from "./anonymous_access.ts";
 import { addonsOf, flannelPortOf, isControlPlane, kubePrismPortOf } from "./fields.ts";
 import { type Firewall, firewallOf } from "./firewall.ts";
+import { type UnknownFlag, unknownFlagsOf } from "./flags.ts";
+import { type LinkSettings, linkSettingsOf } from "./links.ts";
 import { findMissingDocuments } from "./missing_documents.ts";
 import { type Addressing, addressingOf } from "./node_addresses.ts";
 import { type Naming, namingOf } from "./node_name.ts";
@@ -33,6 +36,7 @@ export interface ConfigSummary {
   readonly addons: readonly string[];
   readonly naming: Naming;
   readonly addressing: Addressing;
+  readonly links: LinkSettings;
   readonly node: NodeMetadata;
   readonly scheduling: Scheduling;
   readonly uniqueValues: readonly string[];
@@ -40,6 +44,7 @@ export interface ConfigSummary {
   readonly flannelPort: number | undefined;
   readonly kubePrismPort: number | undefined;
   readonly unknown: UnknownDocuments;
+  readonly unknownFlags: readonly UnknownFlag[];
   readonly unusable: readonly UnusableValue[];
   /** The unusable values that come from write-only secrets. */
   readonly unusableSecrets: readonly UnusableValue[];
@@ -65,6 +70,7 @@ export function summarizeRedacted(redacted: string): ConfigSummary {
     addons: addonsOf(documents),
     naming: namingOf(documents),
     addressing: addressingOf(documents),
+    links: linkSettingsOf(documents),
     node: nodeMetadataOf(written),
     scheduling: schedulingOf(documents),
     uniqueValues: uniqueValuesOf(documents),
@@ -72,7 +78,12 @@ export function summarizeRedacted(redacted: string): ConfigSummary {
     flannelPort: flannelPortOf(documents),
     kubePrismPort: kubePrismPortOf(documents),
     unknown: unknownDocumentsOf(written),
-    unusable: [...findUnusableValues(documents), ...findMissingDocuments(written, documents)],
+    unknownFlags: unknownFlagsOf(written),
+    unusable: [
+      ...findUnusableValues(documents),
+      ...findMissingDocuments(written, documents),
+      ...findRefusedProbes(written, documents),
+    ],
     unusableSecrets: [],
   };
   BY_TEXT.set(redacted, summary);

@@ -160,6 +160,7 @@ export function riskOfValue(value: UnusableValue): Risk {
     reason: RiskReason.UnusableConfigValue(`${path} ${problem}: ${loss}`),
     advice,
     isCertain,
+    isUnchecked: value.mayBeNewer === true,
     change: keyOfValue(value),
   };
 }

@@ -16,7 +16,8 @@ import type { ConfigSummary } from "./summary.ts";
 export const LINK_SOURCES = lookup(TalosLinkStatus);
 
 /** The documents that create a link, or give one a name. */
-const CREATES_LINK = /^(?:Bond|Bridge|DummyLink|LinkAlias|VLAN|VRF|Veth|Wireguard)Config$/;
+const CREATES_LINK =
+  /^(?:Bond|Bridge|DummyLink|LinkAlias|MacVLAN|VLAN|VRF|VXLAN|Veth|Wireguard)Config$/;
 const VIRTUAL_FIELDS = ["bond", "bridge", "dummy", "wireguard"];
 
 /** The VIPs whose link must exist already, each as its address and the name of the link. */

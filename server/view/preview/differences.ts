@@ -31,6 +31,7 @@ import {
   onTalos,
   type SettingChange,
 } from "../../../talos/config/effects/settings.ts";
+import { isUnknownTalos, LAST_KNOWN_MINOR } from "../../../resources/talos/minors.ts";
 import {
   listTryModeWarnings,
   listUntestedWarnings,
@@ -190,6 +191,11 @@ async function hashChangedInputs(
   return old === wanted ? undefined : digestOf([old, wanted, talosOf(context, id), running]);
 }
 
+function describeUnchecked(talos: string): string {
+  return `not checked for Talos ${talos.replace(/^v/, "")}: the validation, effects, reboots and ` +
+    `risks of the change follow the rules of 1.${LAST_KNOWN_MINOR}, the last that this Batuta knows`;
+}
+
 async function compare(
   context: PreviewContext,
   configs: Configs,
@@ -215,9 +221,13 @@ async function compare(
   await context.pause();
   const hasTrial = trialMsOf(peekResource(context.after, ClusterMaintenance, cluster)?.spec) > 0;
   const analyze = () => {
-    const changes = onTalos(changedSettings(before, after), talosOf(context, id) ?? "");
+    const talos = talosOf(context, id) ?? "";
+    const changes = onTalos(changedSettings(before, after), talos);
     const settings = before === "" ? [] : changes;
-    const warnings = [...listTryModeWarnings(changes, hasTrial), ...listUntestedWarnings(settings)];
+    const warnings = [
+      ...listTryModeWarnings(changes, hasTrial),
+      ...isUnknownTalos(talos) ? [describeUnchecked(talos)] : listUntestedWarnings(settings),
+    ];
     const origin = peekResource(context.after, ClusterMachineConfig, id)?.spec.origin;
     if (stored?.origin?.isOutdated && !origin?.isOutdated) warnings.push(HAS_CORRECTIONS);
     const diff = diffMasked(maskConfig(before), maskConfig(after)) || ONLY_SECRETS;

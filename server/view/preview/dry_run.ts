@@ -37,6 +37,7 @@ import {
 import type { Configs } from "./configs.ts";
 import { type Member, type PreviewContext, readerOf } from "./context.ts";
 import { findLagging } from "./differences.ts";
+import { isUnknownTalos } from "../../../resources/talos/minors.ts";
 import { nameSettings } from "../../../talos/config/effects/warnings.ts";
 
 /** The result of a dry run. */
@@ -73,13 +74,15 @@ function judgeChanges(
   version: string,
   name: string,
 ): DryRunResult {
+  const isUnknown = isUnknownTalos(version);
   if (needsRebootByServer(changes, version)) {
+    const verb = isUnknown ? "may take" : "takes";
     return {
       reboot: Reboot.YES,
-      details: `The change takes effect only at boot, so the server would reboot ${name}.`,
+      details: `The change ${verb} effect only at boot, so the server would reboot ${name}.`,
     };
   }
-  const unknown = changes.filter(({ effect }) => effect.isRebootUnknown);
+  const unknown = changes.filter(({ effect }) => isUnknown || effect.isRebootUnknown);
   if (unknown.length === 0) {
     return { reboot: Reboot.NO, details: `${name} says that it needs no reboot.` };
   }

@@ -9,6 +9,7 @@ import { installerOf } from "../adoption/findings.ts";
 import { encodeConfig, loadConfig } from "../config_load.ts";
 import { parseContract } from "../contract.ts";
 import { documentType, PREVIOUS_SCHEMA_VERSION, SCHEMA_VERSION } from "../schema/schema.ts";
+import { isNewerThanSchema } from "../schema/unknown_document.ts";
 import { listUnknownFields } from "../schema/unknown_fields.ts";
 import { pickEntries } from "../validate/checks.ts";
 import { CONTROL_PLANE_KINDS } from "../validate/conflicts.ts";
@@ -26,6 +27,8 @@ export interface KeptSetting {
 export interface Migration {
   readonly config: string;
   readonly kept: readonly KeptSetting[];
+  /** Says that the version is later than those whose rules are known. */
+  readonly notice: string | undefined;
 }
 
 /** The deprecated fields whose documents differ in their meaning or in when they apply, with the first of these. */
@@ -75,12 +78,27 @@ function attempt(given: Draft, step: MigrationStep, version: string): Draft | st
     return "it has a field that this version of Batuta does not know";
   }
   const errors = listConfigErrors(textOf(draft), version);
-  return errors.length > 0 ? `Talos would refuse ${step.kind}: ${listedNames(errors, 1)}` : draft;
+  return errors.length > 0
+    ? `${refuserOf(version)} would refuse ${step.kind}: ${listedNames(errors, 1)}`
+    : draft;
+}
+
+function refuserOf(version: string): string {
+  return talosMinor(version) > talosMinor(SCHEMA_VERSION) ? `Talos ${SCHEMA_VERSION}` : "Talos";
+}
+
+function noticeOf(version: string): string | undefined {
+  return talosMinor(version) > talosMinor(SCHEMA_VERSION)
+    ? `not checked for Talos ${
+      version.replace(/^v/, "")
+    }: the conversion follows the rules of ${SCHEMA_VERSION}`
+    : undefined;
 }
 
 /** The older of the two newest minor versions, unless the configuration is for the newer one. */
 function defaultVersionOf(config: string): string {
   const installer = versionOfImage(installerOf(loadConfig(config))) ?? "";
+  if (isNewerThanSchema(installer) && talosMinor(installer) >= 0) return installer;
   const isNewer = talosMinor(installer) >= talosMinor(SCHEMA_VERSION) ||
     listConfigErrors(config, PREVIOUS_SCHEMA_VERSION).length > 0;
   return isNewer ? SCHEMA_VERSION : PREVIOUS_SCHEMA_VERSION;
@@ -109,9 +127,11 @@ export function migrateConfig(config: string, wanted?: string): Migration {
       "Cannot convert a patch, because its effect depends on the rest: pass a node's whole configuration",
     );
   }
+  const notice = noticeOf(talosVersion);
   const errors = listConfigErrors(config, talosVersion);
   if (errors.length > 0) {
-    throw new CodedError("invalidArgument", `Talos refuses it as it is: ${errors.join("; ")}`);
+    const refusal = `${refuserOf(talosVersion)} refuses it as it is: ${errors.join("; ")}`;
+    throw new CodedError("invalidArgument", notice ? `${refusal} (${notice})` : refusal);
   }
   correct(draft, new Map(draft), minor);
   const kept: KeptSetting[] = [];
@@ -132,5 +152,5 @@ export function migrateConfig(config: string, wanted?: string): Migration {
   if (isKnown("EtcFileConfig") && !isBlank(read(draft, "machine.files"))) {
     kept.push({ field: "machine.files", reason: FILES_BY_HAND });
   }
-  return { config: textOf(draft), kept };
+  return { config: textOf(draft), kept, notice };
 }

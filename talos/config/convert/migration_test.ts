@@ -139,3 +139,15 @@ Deno.test("a conversion says which files can become an EtcFileConfig, and by wha
   const { kept } = convert("machine: {files: [{path: /var/a, op: create}]}");
   match(kept, /machine.files: .*named without "\/etc\/".*in \/var, have no document/);
 });
+
+Deno.test("a conversion for an unknown Talos names the version whose rules it follows", () => {
+  const future = "{apiVersion: v1alpha1, kind: FutureConfig, size: 1}";
+  const config = `${renderConfig(bundle, "worker").replace("v1.13.2", "v1.99.0")}---\n${future}\n`;
+  const converted = migrateConfig(config);
+  match(converted.config, /FutureConfig/);
+  match(converted.notice ?? "", /^not checked for Talos 1.99.0: /);
+  throws(
+    () => convert("machine: {nodeLabels: {'a b': c}}", "1.99"),
+    /Talos 1.\d+.\d+ refuses.*not checked/,
+  );
+});
