@@ -21,6 +21,7 @@ import {
   TaskStatus,
   Verdict,
 } from "../../proto/gen/soul/keeper_pb.ts";
+import { NARROWED_FILE } from "../destiny/modules/file_states.ts";
 import { parseDurationMs } from "../destiny/modules/forms.ts";
 import { attempt, type Outcome, outcomeOf, recordUnknownEffects, type Run } from "./attempt.ts";
 import { MAX_TIMER_MS } from "./host/deadline.ts";
@@ -132,7 +133,10 @@ function eventOf(task: RenderedTask, outcome: Outcome): TaskEvent {
       ...outcome.result,
     },
     ...task.noLog
-      ? { unpredictable: unpredictable && hidden }
+      ? {
+        unpredictable: unpredictable && hidden,
+        warnings: warnings.filter((each) => each === NARROWED_FILE),
+      }
       : { changes, diff, warnings, unpredictable },
     ...error &&
       {

@@ -21,6 +21,7 @@ import { type Host, withoutCredentials } from "./host/host.ts";
 import { Interruption } from "./host/interruption.ts";
 import type { Plan, Step } from "./host/plan.ts";
 import { ProgramStopped } from "./host/programs.ts";
+import { endEpoch } from "./host/public_lines.ts";
 import { findPlanner } from "./modules/catalogue.ts";
 
 /** The timeout of a task that does not set one. */
@@ -154,6 +155,10 @@ async function executeTask(
   outcome: Outcome,
 ): Promise<void> {
   const makePlan = await prepare(task, host);
+  // Plug-ins and Ansible do not say which files they write.
+  if (!MODULE_STATES.has(task.module) || task.module.startsWith("core.ansible.")) {
+    await endEpoch(host);
+  }
   const plan = await makePlan(host);
   if (host.isDryRun) checkPredictable(task, plan, host);
   if (plan.failure) {
@@ -232,6 +237,7 @@ export async function attempt(task: RenderedTask, run: Run): Promise<Outcome> {
       ...run,
       files: run.memory.files,
       hasSecret,
+      isUnlogged: task.noLog,
       signal,
       mustFinish,
       cleanup,

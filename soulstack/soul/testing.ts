@@ -72,6 +72,7 @@ export function openFolder(
   download?: Host["download"],
 ): Target & Disposable & { readonly at: (name: string) => string } {
   const folder = Deno.realPathSync(Deno.makeTempDirSync());
+  const pluginFolder = Deno.makeTempDirSync();
   return {
     at: (name) => `${folder}/${name}`,
     async apply(tasks, isDryRun = false) {
@@ -80,6 +81,7 @@ export function openFolder(
         os: create(OsFactsSchema, { pkgMgr }),
         isDryRun,
         request: "",
+        pluginFolder,
         ...download && { download },
         memory: new RunMemory(),
         signal: new AbortController().signal,
@@ -89,7 +91,7 @@ export function openFolder(
     },
     sh: (script) => outputOf(["sh", "-ec", `umask 022; ${script}`], folder),
     snapshot: () => describeTree(folder),
-    [Symbol.dispose]: () => discard(folder),
+    [Symbol.dispose]: () => [folder, pluginFolder].forEach(discard),
   };
 }
 

@@ -19,6 +19,7 @@ import { prepareDebianRoot } from "./debian_root.ts";
 import { EXAMPLE_CASES } from "./example_cases.ts";
 import { PACKAGE_CASES } from "./package_cases.ts";
 import { PATCH_CASES } from "./patch_cases.ts";
+import { REPORTED_CASES } from "./reported_cases.ts";
 import { ROLLING_CASES } from "./rolling_cases.ts";
 import { SERVER_EXAMPLE_CASES } from "./server_example_cases.ts";
 import { SERVICE_CASES } from "./service_cases.ts";
@@ -54,6 +55,7 @@ Deno.test("S40: modules on a Debian with systemd (needs root, namespaces and deb
       ...SERVICE_CASES,
       ...PACKAGE_CASES,
       ...USER_CASES,
+      ...REPORTED_CASES,
       ...EXAMPLE_CASES,
       ...SERVER_EXAMPLE_CASES,
       ...SSH_CASES,

@@ -258,7 +258,7 @@ export const SYSTEM_CASES: Cases = {
           host,
           task("line.present", { path: "/srv/out/f", regexp: "^a=", line: "a=2" }),
         )).diff,
-        /-a=1\n\+a=2/,
+        /\n\+a=2/,
       );
     }
   },

@@ -16,11 +16,15 @@ const regexp = optional("string", "RE2 pattern, searched for in each line.", {
   form: matching(/^.{1,4096}$/s, "a pattern of 1 to 4096 characters"),
 });
 
+/** The only warning that a task with `no_log` shows. It names no path, which may be a secret. */
+export const NARROWED_FILE =
+  "The task has no_log, so other users can no longer read its file: if a service does, set owner, group or mode";
+
 /** File attributes. An existing file keeps the attributes that the task omits. */
 export const ATTRIBUTES = {
   mode: optional(
     "string",
-    'Octal, in quotes: `"0644"`. Without it, a new file with a secret is private.',
+    'Octal, in quotes: `"0644"`. Without it, a file that gets a secret becomes private.',
     { form: MODE },
   ),
   owner: optional("scalar", "Name or number of a user.", { form: OPERAND }),

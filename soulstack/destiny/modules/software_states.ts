@@ -7,6 +7,7 @@
  * @module
  */
 
+import { ATTRIBUTES } from "./file_states.ts";
 import { FILE_NAME, matching, parseDurationMs, PATH, pathMatching, WORD } from "./forms.ts";
 import { type Form, type ModuleState, optional, preset, required } from "./module_state.ts";
 
@@ -162,6 +163,7 @@ export const SOFTWARE_STATES = {
       }),
       arch: optional("strings", "For apt: only these architectures.", { form: FILE_NAME }),
       enabled: preset("boolean", true, "Whether packages are taken from it."),
+      mode: ATTRIBUTES.mode,
     },
     exclusive: [["gpg_key", "gpg_key_path"]],
     result: ["backend", "path", "warnings"],

@@ -3,6 +3,7 @@
 /** Builds the report of a task, with secrets masked. @module */
 
 import { type Finding, showInvisible, type SourcePosition } from "../finding.ts";
+import { NARROWED_FILE } from "../modules/file_states.ts";
 import type { Secrets } from "../secrets.ts";
 import type { Job } from "./host_progress.ts";
 import { hasFailed, type Result, type Status } from "./results.ts";
@@ -65,7 +66,10 @@ export function reportOf(
     return {
       ...head,
       isUnlogged: true,
-      notes: head.isIgnored ? ["ignored error"] : [],
+      notes: [
+        ...notes.filter((note) => note === `warning: ${NARROWED_FILE}`),
+        ...head.isIgnored ? ["ignored error"] : [],
+      ],
       diff: "",
       faults: faults.map((fault) => ({ ...fault, message: 'Hidden by "no_log"' })),
     };

@@ -31,7 +31,7 @@ function configuredHolds(host: Host): Holds {
         const text = `RPM::Hold { "^${name.replace(/[.+]/g, "[$&]")}$"; };\n`;
         const steps = isHeld
           ? await fileSteps(host, pathOf(name), text)
-          : fileRemovalSteps(host, pathOf(name));
+          : await fileRemovalSteps(host, pathOf(name));
         for (const step of steps) await step.act();
       }
     },

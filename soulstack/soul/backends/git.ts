@@ -2,8 +2,9 @@
 
 /** Runs Git in one working tree, and finds and fetches the commit that a task names. @module */
 
-import { dirname } from "node:path";
+import { dirname, join } from "node:path";
 import { redactUrl } from "../../../lib/base/redact.ts";
+import { setAttributes } from "../host/disk.ts";
 import { failure } from "../host/failure.ts";
 import { realPathOf } from "../host/files.ts";
 import { describeExit, type Host, runUnchecked } from "../host/host.ts";
@@ -16,6 +17,10 @@ export type Checkout = Params<"core.git.cloned">;
 export interface Revision {
   readonly kind: "branch" | "tag" | "ref" | "commit";
   readonly name: string;
+}
+
+export function withoutUser(address: string): string {
+  return address.replace(/:\/\/[^/]*@/, "://");
 }
 
 export class WorkingTree {
@@ -91,15 +96,29 @@ export class WorkingTree {
   /** Clones a branch or tag with its files. For other revisions, nothing is checked out. */
   async clone({ kind, name }: Revision): Promise<void> {
     const isNamed = kind === "branch" || kind === "tag";
+    const { repo, path } = this.checkout;
+    // Git stores the URL that it is given in a file that every user can read.
+    const stored = this.#host.hasSecret && !withoutUser(repo).includes("=")
+      ? withoutUser(repo)
+      : repo;
+    // "-c" ends the name at the first "=".
+    const rewrite = `url.${
+      repo.replace(/:\/\/[^/]*@/, (user) => user.replaceAll("=", "%3D"))
+    }.insteadOf=${stored}`;
     await this.#runChecked("/", [
+      ...stored === repo ? [] : ["-c", rewrite],
       "clone",
       "--quiet",
       isNamed ? `--branch=${name.replace(/^refs\/\w+\//, "")}` : "--no-checkout",
       ...this.checkout.depth || this.#user ? ["--no-local"] : [],
       ...this.#depth,
-      ...this.#remote,
-      this.checkout.path,
+      ...this.#remote.with(-1, stored),
+      path,
     ]);
+    if (!this.#host.hasSecret) return;
+    setAttributes(join(path, ".git"), { mode: 0o700 });
+    setAttributes(join(path, ".git/config"), { mode: 0o600 });
+    if (stored !== repo) await this.git("config", "remote.origin.url", repo);
   }
 
   /** Fetches a revision and returns its commit. Moves no branch. */

@@ -2,16 +2,16 @@
 
 /**
  * Builds a unified diff of two versions of a file. The content of private, large or binary files is
- * not shown.
+ * not shown, nor are the lines that may have the secret of an earlier run.
  *
  * @module
  */
 
 import { REDACTED } from "../../../lib/base/redact.ts";
-import { bytesOf, type Entry, sizeOf } from "./disk.ts";
-import { withoutCredentials } from "./host.ts";
+import { bytesOf, sizeOf } from "./disk.ts";
+import { type Host, withoutCredentials } from "./host.ts";
+import { type Change, classifyLines, type LineTest, MAX_DIFF_BYTES } from "./public_lines.ts";
 
-const MAX_BYTES = 2 ** 20;
 /** Limits the diff, whose computing time is quadratic in the number of changed lines. */
 const MAX_CHANGED_LINES = 1000;
 
@@ -19,26 +19,45 @@ const MAX_CHANGED_LINES = 1000;
 const SECRET_SETTING =
   /((?:pass(?:word|wd|phrase)?|secret|token|masterauth|(?:api|access|secret|private)[_-]?key)["']?(?:[ \t]{0,40}[=:>]|[ \t])[ \t]{0,40})(?<!proxy_pass\s{1,41}|cgi_pass\s{1,41})\S.*/i;
 
-type Version = Pick<Entry, "content" | "mode"> | undefined;
-
 /** Returns a diff that gives a reason in place of the content. */
 export function withholdDifference(path: string, reason: string): string {
   return `--- ${path}\n+++ ${path}\n(not shown: ${reason})\n`;
 }
 
+/** Replaces each run of lines that may not be shown with one line that counts them. */
+function withoutPrivateLines(lines: readonly string[], isPublic: LineTest): string[] {
+  const isShown = (line: string) => line.startsWith("\\") || isPublic(line.slice(1));
+  let count = 0;
+  return lines.flatMap((line, index) => {
+    if (isShown(line)) return line;
+    const next = lines[index + 1];
+    count++;
+    if (next !== undefined && next[0] === line[0] && !isShown(next)) return [];
+    const what = count === 1 ? "1 line" : `${count} lines`;
+    count = 0;
+    return `${line[0]}(not shown: ${what} that an earlier run may have written)`;
+  });
+}
+
+/** Returns the diff of a change that Ansible has made or checked, and records its lines. */
+export async function describeEdit(host: Host, edit: Omit<Change, "origin">): Promise<string> {
+  const change: Change = { ...edit, origin: { kind: "edit" } };
+  const { isPublic, record } = await classifyLines(host, change);
+  await record();
+  return await describeDifference(change, isPublic);
+}
+
 /**
  * Returns a unified diff, or a note in parentheses if the content must not or cannot be shown.
  *
- * @param isFromTask whether the task gave the whole new content. The sender has then checked it for
- * secrets. Any other line may have a secret that the sender does not know, so unchanged lines are
- * left out and the values of settings such as `password` are redacted.
+ * A line that the task does not give may have a password that a person has typed. So unchanged lines
+ * are left out unless the task gives the whole file, and settings such as `password` are redacted.
  */
 export async function describeDifference(
-  path: string,
-  before: Version,
-  after: Version,
-  isFromTask = false,
+  { path, before, after, origin }: Change,
+  isPublic: LineTest,
 ): Promise<string> {
+  const isFromTask = origin.kind === "task";
   const head = `--- ${before ? path : "/dev/null"}\n+++ ${after ? path : "/dev/null"}\n`;
   const withheld = (reason: string) => `${head}(not shown: ${reason})\n`;
   const versions = [before, after].filter((version) => version !== undefined);
@@ -46,7 +65,7 @@ export async function describeDifference(
   if (versions.some(({ mode }) => (mode & 0o004) === 0)) {
     return withheld("the file is not world-readable");
   }
-  if (versions.some(({ content }) => sizeOf(content) > MAX_BYTES)) {
+  if (versions.some(({ content }) => sizeOf(content) > MAX_DIFF_BYTES)) {
     return withheld("larger than 1 MiB");
   }
   const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
@@ -68,7 +87,7 @@ export async function describeDifference(
     withoutCredentials(
       patch.hunks.map((hunk) =>
         `@@ -${range(hunk.oldStart, hunk.oldLines)} +${range(hunk.newStart, hunk.newLines)} @@\n${
-          hunk.lines.map(shown).join("\n")
+          withoutPrivateLines(hunk.lines, isPublic).map(shown).join("\n")
         }\n`
       ).join(""),
     );

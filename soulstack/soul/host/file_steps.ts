@@ -29,6 +29,9 @@ import { receiveFile } from "./file_transfer.ts";
 import { realPathOf, resolveParentPath } from "./files.ts";
 import { describeExit, type Host, runUnchecked } from "./host.ts";
 import type { Step } from "./plan.ts";
+import { type Change, classifyLines, forgetLines, type Origin } from "./public_lines.ts";
+import { recordOwner } from "./records.ts";
+import { narrowForSecret } from "./secret_modes.ts";
 
 /** The default modes. They ignore the umask, so that a task gives the same result on every host. */
 export const FILE_MODE = 0o644;
@@ -93,10 +96,14 @@ async function simulateTransfer(host: Host, path: string): Promise<void> {
   host.files.foresee(path, "unknown");
 }
 
-function listDifferences(
-  now: Entry,
-  { mode = now.mode, uid = now.uid, gid = now.gid }: Attributes,
-): string[] {
+/** Like chown, clears setuid and setgid when a file gets another owner or group, and no mode. */
+function modeAfter(now: Entry, { mode, uid = now.uid, gid = now.gid }: Attributes): number {
+  const keepsBits = now.kind !== "file" || uid === now.uid && gid === now.gid;
+  return mode ?? now.mode & (keepsBits ? 0o7777 : 0o1777);
+}
+
+export function listDifferences(now: Entry, wanted: Attributes): string[] {
+  const [mode, { uid = now.uid, gid = now.gid }] = [modeAfter(now, wanted), wanted];
   const shown = (id: number) => id < 0 ? "a new account" : id;
   return [
     ...mode === now.mode ? [] : [`mode ${formatMode(now.mode)} to ${formatMode(mode)}`],
@@ -105,15 +112,33 @@ function listDifferences(
   ];
 }
 
+/** An archive leaves an owner that another task has set, or the two would undo each other. */
+async function recordNewOwner(
+  host: Host,
+  path: string,
+  now: Entry | undefined,
+  { uid = now?.uid, gid = now?.gid }: Attributes,
+): Promise<void> {
+  if (now && (uid !== now.uid || gid !== now.gid)) {
+    await recordOwner(host, path, uid ?? now.uid, gid ?? now.gid);
+  }
+}
+
 /** Returns the steps that correct the mode, owner and group of an existing path. */
 export function attributeSteps(host: Host, path: string, now: Entry, wanted: Attributes): Step[] {
   const differences = listDifferences(now, wanted);
-  const { mode = now.mode, uid = now.uid, gid = now.gid } = wanted;
+  const [mode, { uid = now.uid, gid = now.gid }] = [modeAfter(now, wanted), wanted];
   return differences.length === 0 ? [] : [{
     summary: `change ${path}: ${differences.join(", ")}`,
     needsRoot: isOtherUser(now.uid) || isOtherUser(uid),
-    act: () => setAttributes(resolveParentPath(path), wanted),
-    foresee: () => host.files.foresee(path, { ...now, mode, uid, gid }),
+    act() {
+      setAttributes(resolveParentPath(path), { ...wanted, mode });
+      return recordNewOwner(host, path, now, wanted);
+    },
+    foresee() {
+      host.files.foresee(path, { ...now, mode, uid, gid });
+      return recordNewOwner(host, path, now, wanted);
+    },
   }];
 }
 
@@ -143,8 +168,12 @@ export function modeForNewFile(host: Host, path: string, mode = FILE_MODE): numb
 export interface WriteOptions {
   /** A shell command that must accept the new file, whose path replaces `%s`. */
   readonly validate?: string | undefined;
-  /** Whether the task gave the whole content, so that a diff may show unchanged lines. */
-  readonly isFromTask?: boolean;
+  /** By default, a string is the task's own, and bytes are an edit of the file. */
+  readonly origin?: Origin;
+  /** Set if the task adds nothing to the file, so that it cannot add its secret. */
+  readonly addsNothing?: boolean;
+  /** Replaces the usual advice on a file that becomes private. */
+  readonly advice?: string;
 }
 
 async function validateFile(
@@ -177,29 +206,40 @@ async function hasContent(file: Entry, content: Content | FileStream): Promise<b
   return sizeOf(file.content) === size && await hashOf(file.content) === await digestOf(content);
 }
 
+/** Returns a step that also updates the host's records, in a real run and in a dry run. */
+function followedBy(step: Step, record: () => Promise<void>): Step {
+  const then = (work: Step["foresee"]) => async () => {
+    await work?.();
+    await record();
+  };
+  return { ...step, act: then(step.act), foresee: then(step.foresee) };
+}
+
 /** Returns the steps that give a file this content and these attributes. */
 export async function fileSteps(
   host: Host,
   path: string,
   given: Content | FileStream | string,
-  wanted: Attributes = {},
-  { validate, isFromTask = typeof given === "string" }: WriteOptions = {},
+  named: Attributes = {},
+  { validate, addsNothing, advice, ...options }: WriteOptions = {},
 ): Promise<Step[]> {
+  const { origin = { kind: typeof given === "string" ? "task" : "edit" } } = options;
   const content = typeof given === "string" ? new TextEncoder().encode(given) : given;
   const now = findFile(host, path);
-  if (host.hasSecret && wanted.mode === undefined && now && now.mode & 0o004) {
-    host.warnings.add(
-      `The task has a secret, and every user can read "${path}": set a mode to change or confirm that`,
-    );
+  const wanted = addsNothing ? named : narrowForSecret(host, path, now, named, advice);
+  if (host.hasSecret || "sha256" in content) await forgetLines(host, path);
+  if (now && await hasContent(now, content)) {
+    await (await classifyLines(host, { path, before: now, after: now, origin })).record();
+    return attributeSteps(host, path, now, wanted);
   }
-  if (now && await hasContent(now, content)) return attributeSteps(host, path, now, wanted);
   const { uid = now?.uid, gid = now?.gid } = wanted;
-  // Like chown, clear setuid and setgid when the owner or group changes, unless a mode is given.
-  const mode = wanted.mode ??
-    (now?.mode ?? modeForNewFile(host, path)) &
-      (uid === now?.uid && gid === now?.gid ? 0o7777 : 0o1777);
+  const mode = now ? modeAfter(now, wanted) : wanted.mode ?? modeForNewFile(host, path);
   const link = findLinkTarget(host, path);
-  return [{
+  const change: Change | undefined = "sha256" in content
+    ? undefined
+    : { path, before: now, after: { content, mode }, origin };
+  const lines = change && await classifyLines(host, change);
+  const step: Step = {
     summary: now
       ? `change ${path}: ${["content", ...listDifferences(now, wanted)].join(", ")}`
       : link === undefined
@@ -208,8 +248,8 @@ export async function fileSteps(
     needsRoot: isOtherUser(uid),
     async diff() {
       if (link !== undefined) return withholdDifference(path, "the file replaces a symbolic link");
-      if ("sha256" in content) return withholdDifference(path, "the file is streamed");
-      return await describeDifference(path, now, { content, mode }, isFromTask);
+      if (!change || !lines) return withholdDifference(path, "the file is streamed");
+      return await describeDifference(change, lines.isPublic);
     },
     act() {
       host.files.get(dirname(path), "directory");
@@ -224,7 +264,11 @@ export async function fileSteps(
       "sha256" in content
         ? simulateTransfer(host, path)
         : simulateEntry(host, path, { kind: "file", content, mode, uid, gid }),
-  }];
+  };
+  return [followedBy(step, async () => {
+    await lines?.record();
+    await recordNewOwner(host, path, now, wanted);
+  })];
 }
 
 /** Returns the steps that make a path a symbolic link. They replace a link or a regular file. */
@@ -254,6 +298,7 @@ export function linkSteps(
     act() {
       host.files.get(dirname(path), "directory");
       replaceWithLink(resolveParentPath(path), target, wanted);
+      return recordNewOwner(host, path, now, wanted);
     },
     async foresee() {
       host.files.get(dirname(path), "directory");
@@ -322,13 +367,13 @@ export function warnOfPattern(host: Host, path: string): void {
 }
 
 /** Returns the steps that remove a file or symbolic link, if it exists. */
-export function fileRemovalSteps(host: Host, path: string): Step[] {
-  const file = findFile(host, path);
-  if (file) {
-    return [{
-      ...removalStep(host, path),
-      diff: () => describeDifference(path, file, undefined),
-    }];
+export async function fileRemovalSteps(host: Host, path: string): Promise<Step[]> {
+  const before = findFile(host, path);
+  if (before) {
+    const change: Change = { path, before, after: undefined, origin: { kind: "edit" } };
+    const { isPublic, record } = await classifyLines(host, change);
+    const diff = () => describeDifference(change, isPublic);
+    return [followedBy({ ...removalStep(host, path), diff }, record)];
   }
   if (host.files.find(path)) return [removalStep(host, path)];
   warnOfPattern(host, path);

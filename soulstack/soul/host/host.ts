@@ -22,6 +22,8 @@ export class RunMemory {
   readonly accounts = new Map<string, number>();
   /** Accounts that a dry run would have removed. */
   readonly removedAccounts = new Set<string>();
+  /** The records that a dry run would have written, by file. */
+  readonly records = new Map<string, string>();
   /** Directories that a dry run has found writable. */
   readonly writable = new Set<string>();
   /** The last task of a dry run whose effects on the host are not all known. */
@@ -34,8 +36,10 @@ export class RunMemory {
 export interface Host {
   readonly os: OsFacts;
   readonly isDryRun: boolean;
-  /** Whether the task has a secret or `no_log`, so that the files that it creates are private. */
+  /** Whether the task has a secret or `no_log`, so that the files that it writes are private. */
   readonly hasSecret?: boolean;
+  /** Whether the task has `no_log`. */
+  readonly isUnlogged?: boolean;
   /** Whether the agent is a permanent one, which outlives the run. */
   readonly isDaemon?: boolean | undefined;
   /** The configured folder for downloaded plug-ins. */
@@ -57,7 +61,7 @@ export interface Host {
   readonly warnings: Set<string>;
 }
 
-/** Returns the folder in which the agent keeps plug-ins and Ansible. */
+/** Returns the folder in which the agent keeps plug-ins, Ansible and its records. */
 export function pluginFolderOf({ pluginFolder }: Host): string {
   const home = Deno.uid() === 0 ? "/var/lib" : `${Deno.env.get("HOME")}/.cache`;
   return pluginFolder ?? Deno.env.get("SOUL_PLUGIN_CACHE") ?? `${home}/soul-stack/plugins`;

@@ -72,14 +72,13 @@ export async function treeSteps(host: Host, tree: Tree, wanted: Attributes): Pro
   for (const name of Object.keys(files).sort()) {
     host.signal.throwIfAborted();
     const usual = modeOf(base, executables.has(name));
-    const mode = host.hasSecret && file_mode === undefined
-      ? findFile(host, join(path, name))?.mode ?? usual & 0o700
-      : usual;
-    const attributes = { ...wanted, mode };
+    const secretMode = findFile(host, join(path, name)) ? undefined : usual & 0o700;
+    const mode = host.hasSecret && file_mode === undefined ? secretMode : usual;
+    const options = { origin: { kind: "task" }, advice: "set owner, group or file_mode" } as const;
     const text = files[name] ?? "";
     const content = Object.hasOwn(streams, name) ? parseStream(text) : Uint8Array.fromBase64(text);
     steps.push(
-      ...await fileSteps(host, join(path, name), content, attributes, { isFromTask: true }),
+      ...await fileSteps(host, join(path, name), content, { ...wanted, mode }, options),
     );
   }
   for (const [name, target] of Object.entries(links)) {

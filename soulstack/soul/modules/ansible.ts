@@ -8,9 +8,12 @@ import { lastLines } from "../../destiny/modules/output_streams.ts";
 import { AnsibleRunner, type ModuleExit } from "../backends/ansible.ts";
 import { findOnDisk } from "../host/disk.ts";
 import { failure, unpredictable } from "../host/failure.ts";
-import { describeDifference } from "../host/file_diff.ts";
+import { describeEdit } from "../host/file_diff.ts";
+import { formatMode } from "../host/file_steps.ts";
+import { realPathOf } from "../host/files.ts";
 import { checkFailureIsReal, type Host, withoutCredentials } from "../host/host.ts";
 import type { Module, Params, Plan } from "../host/plan.ts";
+import { narrowForSecret } from "../host/secret_modes.ts";
 
 type Args = Readonly<Record<string, unknown>>;
 
@@ -22,6 +25,23 @@ const DROPPED =
 function argsOf(module: string, args: Args): Args {
   const { cmd, ...others } = args;
   return module === "ansible.builtin.command" && cmd ? { ...others, _raw_params: cmd } : args;
+}
+
+/** The modules that write their parameters into the file at `path` or `dest`, and take a `mode`. */
+const WRITES_FILE =
+  /^(?:ansible\.builtin\.(?:copy|lineinfile|blockinfile|replace|get_url)|community\.general\.(?:ini_file|htpasswd))$/;
+
+/** Returns the mode that keeps the task's secret from other users, as the core modules do. */
+function secretModeOf(module: string, args: Args, host: Host): string | undefined {
+  const path = args.path ?? args.dest ?? args.destfile ?? args.name;
+  const writes = WRITES_FILE.test(module) && args.state !== "absent" && typeof path === "string";
+  if (!host.hasSecret || !writes || (args.mode ?? null) !== null) return undefined;
+  const now = findOnDisk(realPathOf(path));
+  // The file in a directory may or may not exist.
+  if (now?.kind !== "file") return args.group === undefined ? "go-rwx" : "o-rwx";
+  const named = args.group === undefined ? {} : { gid: now.gid };
+  const { mode } = narrowForSecret(host, path, now, named);
+  return mode === undefined ? undefined : formatMode(mode);
 }
 
 /** Returns a number that a double cannot hold, such as the modulus of a key, as a string. */
@@ -56,6 +76,7 @@ function modeOf(path: unknown): number | undefined {
 
 /** Shows the change of a file by the rules of the core modules, which withhold private files. */
 async function diffOf(
+  host: Host,
   diff: JsonValue | undefined,
   path: unknown,
   oldMode: number | undefined,
@@ -69,7 +90,11 @@ async function diffOf(
     content: new TextEncoder().encode(text),
     mode: mode & (oldMode ?? mode),
   });
-  return await describeDifference(String(path), version(before), version(after));
+  return await describeEdit(host, {
+    path: String(path),
+    before: version(before),
+    after: version(after),
+  });
 }
 
 /** A module cannot separate its decision from its change, so this function also applies the task. */
@@ -83,9 +108,11 @@ async function runModule(
   if (refusal) throw failure("needs_action", refusal);
   const path = args.path ?? args.dest;
   const oldMode = modeOf(path);
+  const mode = secretModeOf(module, args, host);
   const run = () =>
     runner.run(main, {
       ...argsOf(module, args),
+      ...mode && { mode },
       _ansible_module_name: module,
       _ansible_check_mode: host.isDryRun,
       _ansible_diff: true,
@@ -113,7 +140,7 @@ async function runModule(
   const step = {
     summary: `run ${module}${message && `: ${message}`}`,
     hasSideEffects: true,
-    diff: () => diffOf(told.diff, path, oldMode),
+    diff: () => diffOf(host, told.diff, path, oldMode),
     act() {},
   };
   return { steps: told.changed ? [step] : [], result };

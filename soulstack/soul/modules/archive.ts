@@ -1,16 +1,23 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Implements `core.archive`: validates a whole archive without writing, then unpacks it.
- *
- * A marker file in the destination is named after the archive's hash and lists its files. An
- * archive that overwrites one of these files removes that marker. Several archives can therefore
- * share a destination, and a rollback to an earlier archive unpacks it again.
+ * Implements `core.archive`: validates a whole archive without writing, then unpacks it once. An
+ * owner is corrected without unpacking, and only on the paths that an archive has created.
  *
  * @module
  */
 
-import { dirname, join } from "node:path";
+import { join } from "node:path";
+import {
+  listMarkers,
+  type Marker,
+  MARKER_PREFIX,
+  PARTIAL,
+  readMarker,
+  releaseFiles,
+  writeMarker,
+} from "../archive/marker.ts";
+import { describePaths, findOtherOwners, ownerSteps } from "../archive/owner_steps.ts";
 import { type Archive, walkArchive } from "../archive/walk.ts";
 import {
   type Attributes,
@@ -26,7 +33,6 @@ import { unpredictable } from "../host/failure.ts";
 import {
   checkWritable,
   directorySteps,
-  FILE_MODE,
   isOtherUser,
   newDirectoryStep,
   resolveAttributes,
@@ -35,29 +41,36 @@ import { realPathOf, refuseUnsafeLinks } from "../host/files.ts";
 import { type Host, runUnchecked } from "../host/host.ts";
 import type { Module, Step } from "../host/plan.ts";
 
-const MARKER_PREFIX = ".soul-archive-";
-
-/** Returns the names in a marker. Those of directories end in a slash. */
-function readMarker(host: Host, marker: string): string[] {
-  return new TextDecoder().decode(host.files.read(marker)).split("\n").filter(Boolean);
+/** The names in an archive. Its directories include the destination, as ".". */
+interface Listing {
+  readonly files: ReadonlySet<string>;
+  readonly directories: ReadonlySet<string>;
 }
 
-function hasOtherOwner(host: Host, marker: string, { uid, gid }: Attributes): boolean {
-  return (uid ?? gid) !== undefined && readMarker(host, marker).some((name) => {
-    const now = host.files.find(join(dirname(marker), name));
-    return now !== undefined && ((uid ?? now.uid) !== now.uid || (gid ?? now.gid) !== now.gid);
+/** What one task is to unpack. */
+interface Extraction {
+  readonly archive: Archive;
+  readonly owner: Attributes;
+  /** The path of the archive's marker. */
+  readonly markerPath: string;
+  readonly summary: string;
+}
+
+async function listArchive(archive: Archive, host: Host): Promise<Listing> {
+  const listing = { files: new Set<string>(), directories: new Set(["."]) };
+  await walkArchive(archive, host, ({ name, kind }) => {
+    listing[kind === "directory" ? "directories" : "files"].add(name);
   });
+  return listing;
 }
 
-function listOutdatedMarkers(host: Host, dest: string, files: ReadonlySet<string>): string[] {
-  return host.files.list(dest).filter((name) => name.startsWith(MARKER_PREFIX)).map((name) =>
-    join(dest, name)
-  )
-    .filter((note) => readMarker(host, note).some((name) => files.has(name)));
-}
-
-async function unpack(archive: Archive, owner: Attributes, host: Host): Promise<void> {
-  // Existing directories keep their mode. New directories get their final mode after unpacking.
+/** Creates the missing directories, and writes the files that have these names. */
+async function unpack(
+  { archive, owner }: Extraction,
+  names: ReadonlySet<string>,
+  host: Host,
+): Promise<void> {
+  // Existing directories stay as they are. New directories get their final mode after unpacking.
   const made = new Map<string, number>();
   try {
     await walkArchive(archive, host, async ({ name, kind, mode, modified, target, body }) => {
@@ -65,8 +78,8 @@ async function unpack(archive: Archive, owner: Attributes, host: Host): Promise<
       if (kind === "directory") {
         const isNew = findOnDisk(path) === undefined && makeDirectory(path, mode & 0o755 | 0o700);
         if (isNew || made.has(path)) made.set(path, mode);
-        else if ((owner.uid ?? owner.gid) !== undefined) setAttributes(path, owner);
-      } else if (kind === "file") {
+      } else if (!names.has(name)) return;
+      else if (kind === "file") {
         await replaceFile(path, body, { ...owner, mode: mode & 0o775 }, { isSynced: false });
         if (modified !== undefined && modified.getTime() >= 0) {
           Deno.utimeSync(path, modified, modified);
@@ -85,6 +98,81 @@ async function unpack(archive: Archive, owner: Attributes, host: Host): Promise<
   }
 }
 
+/** Plans the owner of the paths in a marker, except those that are about to be written. */
+async function repairSteps(
+  { archive, owner, markerPath }: Extraction,
+  { files, created, ofUnknownOrigin }: Marker,
+  host: Host,
+  listing?: Listing,
+): Promise<Step[]> {
+  const { dest } = archive;
+  const unknown = await findOtherOwners(host, dest, ofUnknownOrigin, owner);
+  if (unknown.size > 0) {
+    const paths = describePaths([...unknown.keys()].map((name) => join(dest, name)));
+    host.warnings.add(
+      `These directories may be older than the archive, so they keep their owner unless a task names them: ${paths}`,
+    );
+  }
+  const entries = await findOtherOwners(host, dest, created.union(files), owner);
+  if (entries.size === 0) return [];
+  // The owner of the destination can rewrite the marker. Below a file, no entry has a conflict.
+  const real = listing ?? await listArchive({ ...archive, dest: markerPath }, host);
+  const own = [...entries].filter(([name, { kind }]) =>
+    (kind === "directory" ? real.directories : real.files).has(name)
+  );
+  return ownerSteps(host, dest, new Map(own), owner);
+}
+
+async function extractionSteps(extraction: Extraction, host: Host): Promise<Step[]> {
+  const { archive, archive: { dest }, owner, markerPath } = extraction;
+  const listing = await listArchive(archive, host);
+  const markers = listMarkers(host, dest);
+  const exists = (name: string) => host.files.find(join(dest, name)) !== undefined;
+  const partial = markers.find(({ path }) => path === markerPath + PARTIAL);
+  const kept = new Set(partial?.files.values().filter(exists));
+  const written = listing.files.difference(kept);
+  const inherited = (key: "created" | "ofUnknownOrigin") =>
+    listing.directories.intersection(new Set(markers.flatMap((each) => [...each[key]])));
+  const created = inherited("created").union(
+    new Set(listing.directories.values().filter((name) => !exists(name))),
+  );
+  const marker: Marker = {
+    path: markerPath,
+    files: listing.files,
+    created,
+    ofUnknownOrigin: inherited("ofUnknownOrigin").difference(created),
+  };
+  const others = markers.filter((each) => !each.files.isDisjointFrom(written) && each !== partial);
+  const replaced = [...written].filter(exists).map((name) => join(dest, name));
+  const step: Step = {
+    summary: extraction.summary + (replaced[0] ? `, replacing ${describePaths(replaced)}` : ""),
+    needsRoot: isOtherUser(owner.uid),
+    async act() {
+      // If the extraction is interrupted, the next one still knows the directories.
+      await writeMarker({ ...marker, path: markerPath + PARTIAL, files: kept });
+      for (const other of others) await releaseFiles(other, written);
+      await unpack(extraction, written, host);
+      // Sync the files before writing the marker, so that a power loss cannot leave only the
+      // marker. One sync of the file system is much faster than one per file.
+      await runUnchecked(host, ["sync", "-f", dest]);
+      await writeMarker(marker);
+      discard(markerPath + PARTIAL);
+    },
+    async foresee() {
+      await checkWritable(host, markerPath);
+      const tops = [...listing.directories, ...written]
+        .filter((name) => name !== "." && !name.includes("/")).map((name) => join(dest, name));
+      for (const path of [markerPath, ...tops, ...others.map(({ path }) => path)]) {
+        host.files.foresee(path, "unknown");
+      }
+    },
+  };
+  const parents = directorySteps(host, dest);
+  if (parents.length > 0) parents.splice(-1, 1, newDirectoryStep(host, dest, owner));
+  const repairs = await repairSteps(extraction, { ...marker, files: kept }, host, listing);
+  return [...parents, ...repairs, step];
+}
+
 export const archiveModule: Module<"archive"> = {
   async "core.archive.extracted"(params, host) {
     const { content } = host.files.get(realPathOf(params.path), "file");
@@ -92,46 +180,20 @@ export const archiveModule: Module<"archive"> = {
       throw unpredictable(`An earlier task would write "${params.path}"`);
     }
     const dest = realPathOf(params.dest);
-    const archive = { ...params, path: content.file, dest };
     const result = { path: params.path, dest: params.dest, sha256: await hashOf(content) };
     const owner = await resolveAttributes(host, { ...params, mode: undefined });
     if ((owner.uid ?? owner.gid) !== undefined) refuseUnsafeLinks(params.dest);
     const stripped = params.strip_components > 0 ? `-${params.strip_components}` : "";
-    const note = join(dest, MARKER_PREFIX + result.sha256 + stripped);
-    const isUnpacked = host.files.find(note) !== undefined;
-    if (isUnpacked && !hasOtherOwner(host, note, owner)) return { steps: [], result };
-    const files = new Set<string>();
-    const directories = new Set<string>();
-    const tops = new Set<string>();
-    await walkArchive(archive, host, ({ name, kind }) => {
-      if (kind !== "directory") files.add(name);
-      else directories.add(`${name}/`);
-      if (!name.includes("/")) tops.add(join(dest, name));
-    });
-    const step: Step = {
-      summary: `unpack ${params.path} into ${params.dest}${
-        isUnpacked ? " again: the owner of its files differs" : ""
-      }`,
-      needsRoot: isOtherUser(owner.uid),
-      async act() {
-        listOutdatedMarkers(host, dest, files).forEach(discard);
-        await unpack(archive, owner, host);
-        // Sync the files before writing the marker, so that a power loss cannot leave only the
-        // marker. One sync of the file system is much faster than one per file.
-        await runUnchecked(host, ["sync", "-f", dest]);
-        await replaceFile(note, [new TextEncoder().encode([...directories, ...files].join("\n"))], {
-          mode: FILE_MODE,
-        });
-      },
-      async foresee() {
-        await checkWritable(host, note);
-        for (const path of [note, ...tops, ...listOutdatedMarkers(host, dest, files)]) {
-          host.files.foresee(path, "unknown");
-        }
-      },
+    const extraction: Extraction = {
+      archive: { ...params, path: content.file, dest },
+      owner,
+      markerPath: join(dest, MARKER_PREFIX + result.sha256 + stripped),
+      summary: `unpack ${params.path} into ${params.dest}`,
     };
-    const created = directorySteps(host, dest);
-    if (created.length > 0) created.splice(-1, 1, newDirectoryStep(host, dest, owner));
-    return { steps: [...created, step], result };
+    const marker = readMarker(host, extraction.markerPath);
+    const steps = marker
+      ? repairSteps(extraction, marker, host)
+      : extractionSteps(extraction, host);
+    return { steps: await steps, result };
   },
 };

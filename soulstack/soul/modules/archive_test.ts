@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { packTar, type TarHeader } from "modern-tar";
 import { findOnDisk } from "../host/disk.ts";
 import { findProgram } from "../host/programs.ts";
@@ -91,4 +91,52 @@ Deno.test("core.archive lets archives share a destination, and rolls back to an 
   );
   await expect(host, "changed changed ok changed ok changed", tasks);
   strictEqual(await host.sh("cat out/app"), "1");
+});
+
+Deno.test("core.archive restores only the files that another archive has overwritten", async () => {
+  using host = openFolder();
+  await host.sh(
+    "echo 1 | tee LICENSE >data; tar cf a LICENSE data; echo 2 >LICENSE; tar cf b LICENSE",
+  );
+  const unpack = (name: string) =>
+    task("archive.extracted", { path: host.at(name), dest: host.at("out") });
+  await expect(host, "changed changed", [unpack("a"), unpack("b")]);
+  await host.sh("echo users >out/data");
+  const { changes } = await converge(host, unpack("a"));
+  match(changes.join(), /, replacing \S+\/out\/LICENSE$/);
+  strictEqual(await host.sh("cat out/LICENSE out/data; ls -A out | wc -l"), "1\nusers\n3");
+});
+
+Deno.test("core.archive corrects an owner without extracting, and only on what it has created", {
+  ignore: Deno.uid() !== 0,
+}, async () => {
+  using host = openFolder();
+  await host.sh(`mkdir -p in/bin in/data out/bin other; touch in/bin/run in/conf other/users
+    echo none >in/data/users; tar cf archive -C in .`);
+  const params = { path: host.at("archive"), dest: host.at("out") };
+  const unpack = (owner: number) => task("archive.extracted", { ...params, owner });
+  const owners = async () =>
+    (await host.sh("cd out; stat -c %u . bin bin/run conf data data/users")).split("\n").join(" ");
+  const tasks = [unpack(7), task("file.present", { path: host.at("out/conf"), owner: 0 })];
+  await expect(host, "changed changed", tasks);
+  await host.sh("echo many >out/data/users");
+  await expect(host, "ok ok", tasks);
+  strictEqual(await owners(), "0 0 7 0 7 7");
+
+  await host.sh("chown 8 out/data/users");
+  deepStrictEqual((await converge(host, unpack(7))).changes, [
+    `change the owner of ${host.at("out/data/users")}`,
+  ]);
+  await converge(host, unpack(9));
+  deepStrictEqual([await owners(), await host.sh("cat out/data/users")], ["0 0 9 0 9 9", "many"]);
+
+  // The owner replaces a directory with a link, and adds a name to the marker.
+  await host.sh(`rm -r out/data; ln -s ../other out/data; touch out/key
+    printf '\\nkey\\n../other/users' | tee -a out/.soul-archive-*`);
+  await expect(host, "ok", [unpack(9)]);
+
+  // The marker of 0.7.0 also lists the directories that existed before.
+  await host.sh("printf 'bin/\\nbin/run' | tee out/.soul-archive-*");
+  match((await converge(host, unpack(7))).warnings.join(), /keep their owner.*out\/bin$/);
+  strictEqual(await host.sh("stat -c %u out/bin out/bin/run"), "0\n7");
 });

@@ -14,6 +14,7 @@ import { unpredictable } from "../host/failure.ts";
 import { checkFailureIsReal, type Host, runUnchecked } from "../host/host.ts";
 import type { Module, Params, Plan } from "../host/plan.ts";
 import { findProgram, type Identity } from "../host/programs.ts";
+import { endEpoch } from "../host/public_lines.ts";
 
 type Setting = Params<"core.cmd.shell">;
 
@@ -76,6 +77,7 @@ async function planCommand(
   if (!findProgram(command[0] ?? "", { cwd, env })) {
     checkFailureIsReal(host, `The program "${command[0]}" is missing`);
   }
+  if (!read_only) await endEpoch(host);
   const { code, stdout, stderr, cut, tails } = await runUnchecked(host, command, {
     cwd,
     env,

@@ -4,9 +4,16 @@
 
 import { getAccountId } from "../host/accounts.ts";
 import { failure } from "../host/failure.ts";
-import { directorySteps, fileRemovalSteps, fileSteps, modeForNewFile } from "../host/file_steps.ts";
+import {
+  directorySteps,
+  fileRemovalSteps,
+  fileSteps,
+  findFile,
+  modeForNewFile,
+} from "../host/file_steps.ts";
 import type { Module } from "../host/plan.ts";
 import { findProgram } from "../host/programs.ts";
+import { narrowForSecret } from "../host/secret_modes.ts";
 
 const DIRECTORY = "/etc/cron.d";
 /** Debian's cron ignores a file with a longer command. */
@@ -29,7 +36,9 @@ export const cronModule: Module<"cron"> = {
       host.warnings.add(`Nothing reads ${DIRECTORY} on this host yet: install cron or cronie`);
     }
     // cron also ignores a file that is writable by anyone except root.
-    const mode = (host.files.find(path)?.mode ?? modeForNewFile(host, path)) & 0o644;
+    const now = findFile(host, path);
+    const usual = narrowForSecret(host, path, now, {}, "").mode ?? now?.mode;
+    const mode = (usual ?? modeForNewFile(host, path)) & 0o644;
     const file = await fileSteps(host, path, `${schedule.trim()} ${user} ${escaped}\n`, {
       mode,
       uid: 0,
@@ -37,8 +46,8 @@ export const cronModule: Module<"cron"> = {
     return { steps: [...directorySteps(host, DIRECTORY), ...file], result: { path } };
   },
 
-  "core.cron.absent"({ name }, host) {
+  async "core.cron.absent"({ name }, host) {
     const path = `${DIRECTORY}/${name}`;
-    return { steps: fileRemovalSteps(host, path), result: { path } };
+    return { steps: await fileRemovalSteps(host, path), result: { path } };
   },
 };

@@ -19,6 +19,8 @@ import {
   resolveAttributes,
 } from "../host/file_steps.ts";
 import type { Module, Params } from "../host/plan.ts";
+import type { Origin } from "../host/public_lines.ts";
+import { narrowForSecret } from "../host/secret_modes.ts";
 
 const MAX_READ_MIB = 1;
 
@@ -35,16 +37,23 @@ export const fileModule: Module<"file"> = {
     const { path, src, validate } = params;
     const wanted = await resolveAttributes(host, params);
     const source = src === undefined ? undefined : host.files.get(src, "file");
-    const content = givenContent(params) ??
+    const given = givenContent(params);
+    const content = given ??
       (source ?? host.files.findKind(path, "file"))?.content ?? new Uint8Array();
     const now = findFile(host, path);
     // A new copy inherits the source's mode, so that a copy of a private key stays private.
     const newMode = modeForNewFile(host, path, (source?.mode ?? FILE_MODE) & 0o755);
-    const mode = wanted.mode ?? now?.mode ?? newMode;
+    const addsNothing = (given ?? source) === undefined;
+    const narrowed = addsNothing ? wanted : narrowForSecret(host, path, now, wanted);
+    const mode = narrowed.mode ?? now?.mode ?? newMode;
+    const origin: Origin = src !== undefined && source
+      ? { kind: "copy", path: src, source }
+      : { kind: addsNothing ? "edit" : "task" };
     return {
-      steps: await fileSteps(host, path, content, now ? wanted : { ...wanted, mode }, {
+      steps: await fileSteps(host, path, content, now ? narrowed : { ...wanted, mode }, {
         validate,
-        isFromTask: source === undefined,
+        origin,
+        addsNothing,
       }),
       result: { path, sha256: await digestOf(content), mode: formatMode(mode) },
     };
@@ -79,8 +88,8 @@ export const fileModule: Module<"file"> = {
     return { steps: [], result: { path, content: text, content_base64: bytes.toBase64() } };
   },
 
-  "core.file.absent": ({ path }, host) => ({
-    steps: fileRemovalSteps(host, path),
+  "core.file.absent": async ({ path }, host) => ({
+    steps: await fileRemovalSteps(host, path),
     result: { path },
   }),
 };

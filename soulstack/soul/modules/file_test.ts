@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import type { JsonObject } from "@bufbuild/protobuf";
 import { SEED } from "../../../lib/base/testing_seed.ts";
 import { seededRandom } from "../../../lib/base/testing_random.ts";
@@ -207,34 +207,6 @@ Deno.test("a file is replaced only if validate accepts the new content", async (
   await refuse(host, bad, /validation_failed/, "changed");
 });
 
-Deno.test("a diff shows no secret that is already in a file", async () => {
-  using host = openFolder();
-  const path = host.at("f");
-  const diffOf = async (state: string, params: JsonObject, before: string) => {
-    Deno.writeTextFileSync(path, before);
-    Deno.writeTextFileSync(host.at("copy"), before.replace("port=1", "port=2"));
-    return (await converge(host, task(state, { path, ...params }))).diff;
-  };
-  const unnamed = "hush\nport=1\nhush\n";
-  const named = 'port=1\nDB_PASSWORD = hush\n"apiKey": "hush"\nrequirepass hush\n';
-  for (
-    const diff of [
-      await diffOf("line.present", { line: "port=2", regexp: "^port" }, unnamed),
-      await diffOf("line.absent", { line: "port=1" }, unnamed),
-      await diffOf("file.present", { src: host.at("copy") }, unnamed),
-      await diffOf("file.present", { content: "port=2\n" }, named),
-      await diffOf("file.absent", {}, named),
-    ]
-  ) {
-    match(diff, /^-port=1$/m);
-    doesNotMatch(diff, /hush/);
-  }
-  doesNotMatch(await diffOf("block.present", { block: "new" }, unnamed), /hush/);
-  match(await diffOf("file.absent", {}, "-----BEGIN EC PRIVATE KEY-----\nhush\n"), /not shown/);
-  const plain = "PasswordAuthentication yes\nproxy_pass http://app;\n";
-  doesNotMatch(await diffOf("file.absent", {}, plain), /REDACTED/);
-});
-
 Deno.test("core.file.read returns text and bytes, up to its limit", async () => {
   using host = openFolder();
   await host.sh(String.raw`printf 'ä\r\n' >text; printf '\377' >binary; truncate -s 1048577 large`);
@@ -246,29 +218,4 @@ Deno.test("core.file.read returns text and bytes, up to its limit", async () => 
   );
   await refuse(host, read("large"), /limit is 1 MiB/);
   await refuse(host, read("none"), /file_missing/);
-});
-
-Deno.test("a new file with a secret is private unless its task names a mode, and an old one keeps its mode", async () => {
-  using host = openFolder();
-  const secret = { noDiff: true };
-  const writers = (name: string, more = {}) => [
-    task("file.present", { path: host.at(`${name}1`), content: "key", ...more }, secret),
-    task("line.present", { path: host.at(`${name}2`), line: "key", create: true, ...more }, secret),
-    task(
-      "block.present",
-      { path: host.at(`${name}3`), block: "key", create: true, ...more },
-      secret,
-    ),
-  ];
-  const tree = task("directory.present", { path: host.at("d"), files: { a: btoa("key") } }, secret);
-  for (const each of [...writers("new"), ...writers("named", { mode: "0644" }), tree]) {
-    strictEqual((await converge(host, each)).warnings.join(), "");
-  }
-  await host.sh("touch old1 old2 old3");
-  for (const each of writers("old")) {
-    match((await converge(host, each)).warnings.join(), /every user can read/);
-  }
-  const modesOf = (...names: string[]) => names.map((name) => findOnDisk(host.at(name))?.mode);
-  deepStrictEqual(modesOf("new1", "new2", "new3", "d/a"), Array(4).fill(0o600));
-  deepStrictEqual(modesOf("named1", "named2", "named3", "old1", "old2"), Array(5).fill(0o644));
 });

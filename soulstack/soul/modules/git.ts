@@ -9,7 +9,7 @@
 
 import { dirname, join } from "node:path";
 import { redactUrl } from "../../../lib/base/redact.ts";
-import { type Checkout, type Revision, WorkingTree } from "../backends/git.ts";
+import { type Checkout, type Revision, withoutUser, WorkingTree } from "../backends/git.ts";
 import { getIdentity } from "../host/accounts.ts";
 import { discard } from "../host/disk.ts";
 import { failure, unpredictable } from "../host/failure.ts";
@@ -23,6 +23,7 @@ import {
 import { realPathOf, refuseUnsafeLinks } from "../host/files.ts";
 import type { Host } from "../host/host.ts";
 import type { Module, Plan, Step } from "../host/plan.ts";
+import { narrowForSecret } from "../host/secret_modes.ts";
 
 /** The commit that a task checked out last. It is not local, even if no branch has it. */
 const APPLIED = "refs/soul/applied";
@@ -49,8 +50,7 @@ async function findClone(checkout: Checkout, host: Host): Promise<WorkingTree | 
   // Unlike `config`, this fails with the reason if Git does not accept the repository.
   await tree.git("rev-parse", "--git-dir");
   const origin = await tree.git("config", "--default", "", "--get", "remote.origin.url");
-  const bare = (address: string) =>
-    address.replace(/:\/\/[^/]*@/, "://").replace(/\/?(?:\.git)?\/?$/, "");
+  const bare = (address: string) => withoutUser(address).replace(/\/?(?:\.git)?\/?$/, "");
   if (bare(origin) === bare(repo)) return tree;
   throw failure(
     "other_repository",
@@ -115,7 +115,9 @@ async function planClone(checkout: Checkout, host: Host): Promise<Plan> {
   }
   const tree = new WorkingTree(host, checkout, user);
   const step: Step = {
-    summary: `clone ${branch} of ${redactUrl(repo)} into ${path}`,
+    summary: `clone ${branch} of ${redactUrl(repo)} into ${path}${
+      host.hasSecret ? ", with a private .git" : ""
+    }`,
     act: () => clone(tree, host),
     async foresee() {
       await checkWritable(host, now ? join(path, ".git") : path);
@@ -197,18 +199,32 @@ async function planPull(tree: WorkingTree, host: Host): Promise<Plan> {
   return { steps: [step], result };
 }
 
+/** Git stores the URL in its configuration, and in logs and other files beside it. */
+function narrowingSteps({ path }: Checkout, host: Host): Step[] {
+  return [".git", ".git/config"].flatMap((name) => {
+    const place = join(realPathOf(path), name);
+    const isInside = name === ".git" || host.files.find(dirname(place))?.kind === "directory";
+    const now = isInside ? host.files.find(place) : undefined;
+    if (now === undefined || now.kind === "symbolic link") return [];
+    return attributeSteps(host, place, now, narrowForSecret(host, place, now, {}, "set user"));
+  });
+}
+
 export const gitModule: Module<"git"> = {
   async "core.git.cloned"(checkout, host) {
     const tree = await findClone(checkout, host);
     if (tree === undefined) return await planClone(checkout, host);
     return {
-      steps: [],
+      steps: narrowingSteps(checkout, host),
       result: { path: checkout.path, head: await tree.git("rev-parse", "HEAD") },
     };
   },
 
   async "core.git.pulled"(checkout, host) {
     const tree = await findClone(checkout, host);
-    return await (tree ? planPull(tree, host) : planClone(checkout, host));
+    if (tree === undefined) return await planClone(checkout, host);
+    const narrowing = narrowingSteps(checkout, host);
+    const plan = await planPull(tree, host);
+    return { ...plan, steps: [...narrowing, ...plan.steps] };
   },
 };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier ci
 
-import { strictEqual } from "node:assert/strict";
+import { match, strictEqual } from "node:assert/strict";
 import { findProgram } from "../host/programs.ts";
 import { converge, expect, openFolder, refuse, task } from "../testing.ts";
 
@@ -96,4 +96,32 @@ Deno.test("core.git reaches older tags, commit IDs, other branches and other ref
   await expect(host, "ok changed", [pulled("new", two), pulled("new", "v1")]);
   await host.sh("HOME=$PWD git -C new commit -qm mine --allow-empty");
   await refuse(host, pulled("new", "main"), /detached HEAD has local commits/, "unknown");
+});
+
+Deno.test("core.git keeps the password of a URL from other users, also in an existing clone", {
+  ignore: !findProgram("git"),
+}, async () => {
+  using folder = openFolder();
+  const host = { ...folder, snapshot: () => folder.sh("ls") };
+  await host.sh(`git init -q -b main origin; cd origin; touch f; git add f
+    git -c user.name=test -c user.email=test@example.org commit -qm one; git update-server-info`);
+  await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, (request) => {
+    if (request.headers.get("authorization") !== `Basic ${btoa("me:hush=1")}`) {
+      return new Response(null, {
+        status: 401,
+        headers: { "www-authenticate": 'Basic realm="git"' },
+      });
+    }
+    return Deno.readFile(host.at(`origin/.git${new URL(request.url).pathname}`))
+      .then((bytes) => new Response(bytes), () => new Response(null, { status: 404 }));
+  });
+  const repo = `http://me:hush=1@127.0.0.1:${server.addr.port}/`;
+  const clone = (name: string, noDiff: boolean) =>
+    task("git.cloned", { repo, path: host.at(name) }, { noDiff });
+  await converge(host, clone("new", true));
+  await converge(host, clone("old", false));
+  match((await converge(host, clone("old", true))).changes.join(), /config: mode \d+ to 0600/);
+  for (const name of ["new", "old"]) {
+    strictEqual(await host.sh(`cd ${name}; git fetch -q; stat -c %a .git .git/config`), "700\n600");
+  }
 });

@@ -9,7 +9,7 @@
 
 import { formatError } from "../../../lib/base/errors.ts";
 import { failure, missing } from "../host/failure.ts";
-import { fileSteps, resolveAttributes } from "../host/file_steps.ts";
+import { fileSteps, resolveAttributes, type WriteOptions } from "../host/file_steps.ts";
 import type { Host } from "../host/host.ts";
 import { editLines, type Line } from "../host/lines.ts";
 import type { Module, Params } from "../host/plan.ts";
@@ -103,6 +103,10 @@ function findBlock(
   );
 }
 
+function removalOf({ validate }: Pick<Insertion, "validate">, text?: string): WriteOptions {
+  return { validate, addsNothing: true, origin: { kind: "edit", text } };
+}
+
 export const lineModule: Module<"line" | "block"> = {
   async "core.block.present"(params, host) {
     const { path, block } = params;
@@ -122,7 +126,10 @@ export const lineModule: Module<"line" | "block"> = {
       return [...lines.slice(0, start), ...wanted, ...lines.slice(start + length)];
     });
     return {
-      steps: await fileSteps(host, path, content, await resolveAttributes(host, params), params),
+      steps: await fileSteps(host, path, content, await resolveAttributes(host, params), {
+        validate: params.validate,
+        origin: { kind: "edit", text: [begin, ...inner, end].join("\n") },
+      }),
       result: { path },
     };
   },
@@ -136,7 +143,7 @@ export const lineModule: Module<"line" | "block"> = {
       return found ? lines.toSpliced(found.start, found.length) : lines;
     });
     return {
-      steps: removed ? await fileSteps(host, path, content, {}, params) : [],
+      steps: removed ? await fileSteps(host, path, content, {}, removalOf(params)) : [],
       result: { path, removed },
     };
   },
@@ -163,7 +170,10 @@ export const lineModule: Module<"line" | "block"> = {
       return lines.with(first, { text });
     });
     return {
-      steps: await fileSteps(host, path, content, await resolveAttributes(host, params), params),
+      steps: await fileSteps(host, path, content, await resolveAttributes(host, params), {
+        validate: params.validate,
+        origin: { kind: "edit", text },
+      }),
       result,
     };
   },
@@ -178,7 +188,9 @@ export const lineModule: Module<"line" | "block"> = {
       return kept;
     });
     return {
-      steps: removed > 0 ? await fileSteps(host, path, content, {}, params) : [],
+      steps: removed > 0
+        ? await fileSteps(host, path, content, {}, removalOf(params, params.line))
+        : [],
       result: { path, removed },
     };
   },

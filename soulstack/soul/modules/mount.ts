@@ -140,7 +140,9 @@ async function editFstab(
       fields && `${fields} ${old?.trim().split(/\s+/).slice(4).join(" ") || "0 0"}`,
     );
   });
-  return { steps: wanted || before ? await fileSteps(host, FSTAB, content) : [], before };
+  const options = { addsNothing: !wanted, advice: "move the secret to a credentials file" };
+  const steps = wanted || before ? await fileSteps(host, FSTAB, content, {}, options) : [];
+  return { steps, before };
 }
 
 async function unmountSteps(host: Host, given: string): Promise<Step[]> {

@@ -5,7 +5,7 @@
 import { dirname } from "node:path";
 import { getPackageTool } from "../backends/packages.ts";
 import { failure } from "../host/failure.ts";
-import { directorySteps, fileRemovalSteps, fileSteps } from "../host/file_steps.ts";
+import { directorySteps, fileRemovalSteps, fileSteps, parseMode } from "../host/file_steps.ts";
 import { realPathOf } from "../host/files.ts";
 import type { Host } from "../host/host.ts";
 import { editLines, putLine } from "../host/lines.ts";
@@ -177,7 +177,11 @@ export const repoModule: Module<"repo"> = {
       );
     }
     const source = sourceOf(repository, host, path, gpg_key === undefined ? gpg_key_path : keyPath);
-    steps.push(...directorySteps(host, dirname(path)), ...await fileSteps(host, path, source));
+    const mode = repository.mode === undefined ? undefined : parseMode(repository.mode);
+    steps.push(
+      ...directorySteps(host, dirname(path)),
+      ...await fileSteps(host, path, source, { mode }, { advice: "set mode" }),
+    );
     if (steps.length > 0) host.memory.hasFreshPackageLists = false;
     return { steps, result: { backend: host.os.pkgMgr, path, warnings: [...host.warnings] } };
   },
@@ -185,13 +189,15 @@ export const repoModule: Module<"repo"> = {
   async "core.repo.absent"(repository, host) {
     const { path } = pathsOf(repository, host);
     const result = { backend: host.os.pkgMgr, path };
-    if (host.os.pkgMgr !== "apk") return { steps: fileRemovalSteps(host, path), result };
+    if (host.os.pkgMgr !== "apk") return { steps: await fileRemovalSteps(host, path), result };
     if (repository.uri === undefined) {
       throw failure("invalid_params", 'Parameter "uri" is required with apk');
     }
     return {
       steps: host.files.find(path)
-        ? await fileSteps(host, path, apkSources(host, path, repository.uri))
+        ? await fileSteps(host, path, apkSources(host, path, repository.uri), {}, {
+          addsNothing: true,
+        })
         : [],
       result,
     };

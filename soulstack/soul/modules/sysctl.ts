@@ -68,7 +68,8 @@ async function runningSteps(
     return [];
   }
   return [{
-    summary: `set ${name} from "${now}" to "${value}"`,
+    // The old value may be the previous secret.
+    summary: host.hasSecret ? `set ${name}` : `set ${name} from "${now}" to "${value}"`,
     needsRoot: true,
     act: () => setRunning(host, name, value),
     foresee: () => host.memory.subjects.add(subject),
@@ -105,7 +106,7 @@ export const sysctlModule: Module<"sysctl"> = {
       steps: [
         ...await runningSteps(host, name, value),
         ...directorySteps(host, DIRECTORY),
-        ...await fileSteps(host, path, content),
+        ...await fileSteps(host, path, content, {}, { advice: "" }),
       ],
       result: { name, value, path },
     };
@@ -125,7 +126,10 @@ export const sysctlModule: Module<"sysctl"> = {
       );
     }
     const content = sorted.map(([name, value]) => `${name} = ${value}\n`).join("");
-    steps.push(...directorySteps(host, DIRECTORY), ...await fileSteps(host, path, content));
+    steps.push(
+      ...directorySteps(host, DIRECTORY),
+      ...await fileSteps(host, path, content, {}, { advice: "" }),
+    );
     return { steps, result: { path, settings } };
   },
 };

@@ -25,6 +25,7 @@ import {
   findFile,
   findLinkTarget,
   isOtherUser,
+  listDifferences,
   modeForNewFile,
   resolveAttributes,
 } from "../host/file_steps.ts";
@@ -32,6 +33,8 @@ import { resolveParentPath } from "../host/files.ts";
 import type { Host } from "../host/host.ts";
 import { checkRequest, exchange } from "../host/http.ts";
 import type { Module, Params } from "../host/plan.ts";
+import { forgetLines } from "../host/public_lines.ts";
+import { narrowForSecret } from "../host/secret_modes.ts";
 
 type Download = Params<"core.url.fetched">;
 
@@ -54,8 +57,8 @@ export const urlModule: Module<"url"> = {
     const url = redactUrl(params.url);
     checkRequest(host, params);
     host.files.get(dirname(path), "directory");
-    const wanted = await resolveAttributes(host, params);
     const now = findFile(host, path);
+    const wanted = narrowForSecret(host, path, now, await resolveAttributes(host, params));
     const [algorithm = "sha256", checksum] = params.checksum?.toLowerCase().split(":") ?? [];
     const resultOf = async (content: Content, hash: string) => ({
       path,
@@ -69,8 +72,9 @@ export const urlModule: Module<"url"> = {
     if (isLoaded) {
       if (host.isDryRun) {
         host.files.foresee(path, "unknown");
+        const known = listDifferences(now, wanted).map((each) => `; it changes the ${each}`);
         throw unpredictable(
-          "A dry run does not download: give a checksum to compare the file with",
+          `A dry run does not download: give a checksum to compare the file with${known.join("")}`,
         );
       }
       await load(params, host, file);
@@ -82,6 +86,7 @@ export const urlModule: Module<"url"> = {
         result: await resultOf(now.content, hash),
       };
     }
+    const mode = wanted.mode ?? (now?.mode ?? modeForNewFile(host, path)) & 0o777;
     const act = async () => {
       if (!isLoaded) {
         await load(params, host, file);
@@ -93,11 +98,8 @@ export const urlModule: Module<"url"> = {
           `Cannot use "${url}": its ${algorithm} is ${hash}, not ${checksum}`,
         );
       }
-      const {
-        mode = (now?.mode ?? modeForNewFile(host, path)) & 0o777,
-        uid = now?.uid,
-        gid = now?.gid,
-      } = wanted;
+      const { uid = now?.uid, gid = now?.gid } = wanted;
+      await forgetLines(host, path);
       setAttributes(file, { mode, uid, gid, extendedFrom: now && resolveParentPath(path) });
       Deno.renameSync(file, path);
     };
@@ -107,9 +109,11 @@ export const urlModule: Module<"url"> = {
     };
     return {
       steps: [{
-        summary: `load ${url} to ${path}${
-          findLinkTarget(host, path) === undefined ? "" : ", replacing a symbolic link"
-        }`,
+        summary: [
+          `load ${url} to ${path}`,
+          ...now ? listDifferences(now, { ...wanted, mode }) : [],
+          ...findLinkTarget(host, path) === undefined ? [] : ["replacing a symbolic link"],
+        ].join(", "),
         needsRoot: isOtherUser(wanted.uid ?? now?.uid),
         act,
         foresee,

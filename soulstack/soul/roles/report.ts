@@ -5,7 +5,7 @@
 import { describeRoleTask, NOT_BEGUN, type RoleTask } from "../../destiny/modules/ansible_role.ts";
 import { lastLines } from "../../destiny/modules/output_streams.ts";
 import { failure, unpredictable } from "../host/failure.ts";
-import { describeDifference } from "../host/file_diff.ts";
+import { describeEdit } from "../host/file_diff.ts";
 import { checkFailureIsReal, type Host, withoutCredentials } from "../host/host.ts";
 import type { Plan, Step } from "../host/plan.ts";
 import type { FileChange, ResultEvent, RoleEvent } from "./events.ts";
@@ -138,6 +138,10 @@ export class RoleReport {
       return;
     }
     const version = (text: string) => ({ content: new TextEncoder().encode(text), mode });
-    this.#diff += await describeDifference(path, version(before), version(after));
+    this.#diff += await describeEdit(this.#host, {
+      path,
+      before: version(before),
+      after: version(after),
+    });
   }
 }
