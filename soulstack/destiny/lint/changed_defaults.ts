@@ -7,7 +7,7 @@ import type { ModuleAction, Task } from "../source/task.ts";
 
 function describeChange(action: ModuleAction): string | undefined {
   const { module, params, declared } = action;
-  if (action.failsOnExitCode() && !declared.failsOnExitCode) {
+  if (action.failsOnExitCode && !declared.failsOnExitCode) {
     return 'now fails if its exit code is not 0: if it may, add "failed_when"';
   }
   if (module === "core.pkg.absent" && !params.has("allow_remove") && !declared.protectsDependents) {

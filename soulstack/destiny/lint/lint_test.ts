@@ -55,7 +55,7 @@ const CASES: readonly (readonly [string, Texts])[] = [
   ["warning number_loses_digits", { ...scenario([]), "essence/_default.yaml": "python: 3.10" }],
   ["warning template_in_yaml", task("", "a: '/srv/{{ input.x }}'")],
   ["warning template_in_yaml", task("", "a: '{{ .input.x }}', b: '{{ .State.Pid }}'")],
-  ["warning enum_literal_unknown", task("when: register.r.exit_code != '0'")],
+  ["warning enum_literal_unknown", task("when: register.r.changed != 'false'")],
   ["warning enum_literal_unknown", task("when: soulprint.self.os.family == 'Debian'")],
   ["warning enum_literal_unknown", task("when: soulprint.self.os.arch == 'x86_64'")],
   [

@@ -15,7 +15,7 @@ function actionOf(action: Action): Action {
       return {
         ...action,
         hasEarlierRules: true,
-        failsOnExitCode: () => action.declared.failsOnExitCode,
+        failsOnExitCode: action.declared.failsOnExitCode,
       };
     case "block":
       return {

@@ -3,7 +3,8 @@
 import { deepStrictEqual, match } from "node:assert/strict";
 import type { JsonObject } from "@bufbuild/protobuf";
 import { TaskStatus } from "../../../proto/gen/soul/keeper_pb.ts";
-import { exec, member, noop, part, type Play, play, scenario } from "../testing.ts";
+import { lint } from "../lint/lint.ts";
+import { exec, member, noop, part, type Play, play, scenario, type Texts } from "../testing.ts";
 
 const FAILS = "failed_when: register.self.exit_code != 0";
 const OUTPUT = { stdout: "step failed\n", stderr: "old option\n" };
@@ -96,31 +97,50 @@ Deno.test("a command decides about its exit code only in failed_when and until",
   ) deepStrictEqual(statusOfCommand([exec("x", keys)]), status, `${keys}`);
 });
 
-Deno.test("a command whose exit code a later expression reads is a probe", () => {
+Deno.test("reading an exit code does not accept it, and the linter names the command", () => {
   const [probe, loop] = [exec("x", "register: r"), exec("x", "register: r, loop: {items: [1]}")];
   const when = (condition: string) => noop("y", `when: "${condition}"`);
   const tested = when("register.r.exit_code != 0");
   const told = (keys: string) => noop("y", keys, "code: '${ register.r.exit_code }'");
+  const warnedLines = (files: Texts) =>
+    lint(new Map(Object.entries(files))).findings
+      .filter(({ code }) => code === "exit_code_not_accepted").map(({ line }) => line);
   for (
     const tasks of [
-      [probe, tested],
+      [probe, tested, told("").replace("name: y", "name: z")],
       [probe, when("registers.r[soulprint.self.sid].exit_code != 0")],
       [probe, noop("y", "vars: {v: '${ register.r }'}, when: vars.v.exit_code != 0")],
       [loop, when("register.r.exists(each, each.exit_code != 0)")],
     ]
-  ) deepStrictEqual(statusOfCommand(tasks), "ok", tasks.join("\n"));
+  ) {
+    deepStrictEqual(
+      [statusOfCommand(tasks), warnedLines(scenario(tasks))],
+      ["failed", [3]],
+      tasks.join("\n"),
+    );
+  }
   for (
     const tasks of [
       [probe, when("register.r.stdout == ''")],
       [loop, when("register.r.exists(each, each.changed)")],
-      [exec("o", "register: o"), probe, when("register.r.changed && has(register.o.exit_code)")],
       [probe, told("onfail: [r]")],
       [`{block: [${probe}], always: [${told("")}]}`],
+      [exec("x", "register: r, failed_when: register.self.exit_code != 0"), tested],
     ]
-  ) deepStrictEqual(statusOfCommand(tasks), "failed", tasks.join("\n"));
+  ) {
+    deepStrictEqual(
+      [statusOfCommand(tasks), warnedLines(scenario(tasks))],
+      ["failed", []],
+      tasks.join("\n"),
+    );
+  }
   const stored = "state_changes: [{set: code, value: '${ register.r.exit_code }'}]";
-  deepStrictEqual(statusOfCommand([probe], "", stored), "ok");
-  deepStrictEqual(statusOfCommand([probe, tested], "fail_on_exit_code: true"), "failed");
+  deepStrictEqual([statusOfCommand([probe], "", stored), warnedLines(scenario([probe], stored))], [
+    "failed",
+    [3],
+  ]);
+  const output = exec("x", "output: {code: '${ register.self.exit_code }'}");
+  deepStrictEqual(warnedLines(part([output], "output: {code: {type: integer}}")), [1]);
 });
 
 Deno.test("a run that an earlier release began keeps its requests and its rules", () => {

@@ -72,7 +72,7 @@ export function isShared(entry: Entry): boolean {
 export function needsServerEvaluation(action: ModuleAction): boolean {
   const { failedWhen, until, output, failsOnExitCode } = action;
   return typeof failedWhen === "object" || until !== undefined || output.size > 0 ||
-    failsOnExitCode();
+    failsOnExitCode;
 }
 
 /** Whether a task may change the run's list of hosts. */

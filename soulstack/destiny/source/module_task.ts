@@ -116,9 +116,14 @@ export function readModuleAction(
   const retry = node.get("retry");
   const count = retry?.get("count")?.value;
   const reads: Read[] = [];
-  const until = readExpression(retry?.get("until"), { ...after, reads, without: IMPURE });
+  const until = readExpression(retry?.get("until"), { ...after, without: IMPURE });
   const output = readOutput(node.get("output"), { ...after, reads }, unit);
   for (const read of reads) setting.reads?.push(read);
+  const rules = readRules(node, state, until, unit);
+  // With `fail_on_exit_code`, the task has always failed.
+  if (rules.failsOnExitCode && !rules.declared.failsOnExitCode) {
+    unit.registers.declareStrict(node, reads);
+  }
   return {
     kind: "module",
     module,
@@ -130,7 +135,7 @@ export function readModuleAction(
     findRole: module === ROLE ? readRoleCall(params, node, unit) : undefined,
     changedWhen: verdict("changed_when"),
     failedWhen: verdict("failed_when"),
-    ...readRules(node, state, reads, unit),
+    ...rules,
     octalLiterals: unit.sources.octalLiterals,
     until,
     attempts: typeof count === "bigint" ? Number(count) : 1,
@@ -141,25 +146,20 @@ export function readModuleAction(
   };
 }
 
-/** `reads` are those of the task's own `until` and `output`. */
 function readRules(
   node: Node,
   state: ModuleState | undefined,
-  reads: readonly Read[],
-  { manifest, registers }: TaskListContext,
+  until: ModuleAction["until"],
+  { manifest }: TaskListContext,
 ): Pick<ModuleAction, "failsOnExitCode" | "declared"> {
   const isUnjudged = state?.result.includes("exit_code") === true && !node.get("failed_when");
-  const isUnread = isUnjudged && !listExitCodeReads(reads).includes("self");
+  const isAwaited = listExitCodeReads(until?.parsed.reads ?? []).includes("self");
   const declared = {
     failsOnExitCode: manifest?.get("fail_on_exit_code")?.value === true && isUnjudged &&
       !node.get("retry")?.get("until"),
     protectsDependents: manifest?.get("protect_dependents")?.value === true,
   };
-  return {
-    failsOnExitCode: () =>
-      declared.failsOnExitCode || isUnread && !registers.isProbe(node.get("register")?.text),
-    declared,
-  };
+  return { failsOnExitCode: isUnjudged && !isAwaited, declared };
 }
 
 /** Validates a task's parameters and reports each violation at the parameter's position. */

@@ -43,7 +43,8 @@ export class Registers {
   readonly #own = new Map<string, KnownNames>();
   readonly #bySid = new Map<string, KnownNames>();
   readonly #addresses = new Map<string, Node>();
-  readonly #probes = new Set<string>();
+  /** The commands that fail on a non-zero exit code, by register. */
+  readonly #strict = new Map<string, Node>();
   readonly #findings: Findings;
 
   /** `register`: the results of one host. */
@@ -124,14 +125,29 @@ export class Registers {
     });
   }
 
-  /** Records whose exit codes these expressions read. */
-  recordProbes(reads: readonly Read[]): void {
-    for (const name of listExitCodeReads(reads)) this.#probes.add(name);
+  /** Declares a command that fails on a non-zero exit code. `reads` are those of its `output`. */
+  declareStrict(task: Node, reads: readonly Read[]): void {
+    const name = task.get("register")?.text;
+    if (listExitCodeReads(reads).includes("self")) this.#warnOfExitCode(task);
+    else if (name !== undefined) this.#strict.set(name, task);
   }
 
-  /** Whether an expression reads this register's exit code. Known when all tasks are parsed. */
-  isProbe(name: string | undefined): boolean {
-    return name !== undefined && name !== "self" && this.#probes.has(name);
+  /** Warns of each command whose exit code these expressions read, although it can only be 0. */
+  checkExitCodeReads(reads: readonly Read[]): void {
+    for (const name of listExitCodeReads(reads)) {
+      const task = this.#strict.get(name);
+      if (task !== undefined) this.#warnOfExitCode(task);
+      this.#strict.delete(name);
+    }
+  }
+
+  #warnOfExitCode(task: Node): void {
+    const name = task.get("name")?.text ?? task.get("register")?.text ?? task.get("module")?.text;
+    this.#findings.warn(
+      task.place,
+      "exit_code_not_accepted",
+      `An expression reads the exit code of "${name}", but any code other than 0 fails that task: add "failed_when: false" to accept it, or "failed_when: register.self.exit_code != 0" to confirm the failure`,
+    );
   }
 
   /** Returns the registers that expressions read. A computed name counts as all registers. */

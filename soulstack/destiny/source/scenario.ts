@@ -105,7 +105,7 @@ export function readScenario(name: string, service: ServiceContext): Scenario | 
   const stateChanges = parts.flatMap((part) =>
     readStateChanges(part.get("state_changes"), ofState, registers, service.schema)
   );
-  registers.recordProbes(ofState.reads);
+  registers.checkExitCodeReads(ofState.reads);
   // An input field from `covenant.yml` may be used only by another scenario.
   const ownInput = new Map([...input].filter(([key]) => node.get("input")?.get(key)));
   checkChoices(ownInput, [...seen.reads, ...ofState.reads], findings);

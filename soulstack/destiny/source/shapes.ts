@@ -93,7 +93,7 @@ const as = text("the name of each item", IDENTIFIER);
 const value: Shape = { about: "the value" };
 const tag = text("a tag", form(/^\w[\w.:-]*$/, 'a tag such as "config"; write several as [a, b]'));
 const failOnExitCode: Shape = {
-  ...flag("a non-zero exit code also fails a command whose code a later expression reads"),
+  ...flag("always in effect: only failed_when and until accept a non-zero exit code"),
   inertIfFalse: 'to accept the exit code of a command, give it "failed_when"',
 };
 const protectDependents: Shape = {

@@ -35,8 +35,8 @@ export interface ModuleAction {
   readonly findRole: ((name: string) => PackedRole) | undefined;
   readonly changedWhen: Expression | boolean | undefined;
   readonly failedWhen: Expression | boolean | undefined;
-  /** Whether a non-zero exit code fails the task. It depends on the tasks that follow. */
-  readonly failsOnExitCode: () => boolean;
+  /** Whether a non-zero exit code fails the task: neither `failed_when` nor `until` judges it. */
+  readonly failsOnExitCode: boolean;
   /** Set in the replay of a run that 0.6.0 or earlier began. */
   readonly hasEarlierRules?: true;
   /** What the manifest asks for, which is all that 0.6.0 and earlier enforced. */

@@ -103,8 +103,8 @@ function readTask(node: Node, kind: TaskKind, level: Level): Task {
   }
   const followsFailure = level.followsFailure || head.onfail.length > 0;
   const action = readAction(node, kind, inside, { ...level, names: inside.names, followsFailure });
-  // A task that reports the exit code of a failed command does not accept that failure.
-  if (!followsFailure) registers.recordProbes(reads);
+  // After a failure, a task can see any exit code.
+  if (!followsFailure) registers.checkExitCodeReads(reads);
   const state = action.kind === "module" ? action.state : undefined;
   if (
     (state !== undefined || action.kind === "apply") && (state?.onKeeper ?? false) !== isOnKeeper &&
