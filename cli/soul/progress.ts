@@ -10,7 +10,8 @@ import { isColorTerminal, terminalCode, writeOutput } from "../output_write.ts";
 
 type Colour = "green" | "yellow" | "red" | "gray" | "cyan";
 
-const COLOURS: Readonly<Record<Status | "not_started", Colour>> = {
+const COLOURS: Readonly<Record<Status | "stopped" | "not_started", Colour>> = {
+  stopped: "gray",
   not_started: "gray",
   ok: "green",
   changed: "yellow",
@@ -52,13 +53,30 @@ function diffLines(diff: string): string[] {
   );
 }
 
-/** The outcome for a host. A host has not started if the run ended before its batch. */
-type HostStatus = "ok" | "changed" | "failed" | "unreachable" | "not_started";
+/** The outcome for a host. A failure elsewhere can end the run before the host's tasks, or among them. */
+type HostStatus =
+  | "ok"
+  | "changed"
+  | "unknown"
+  | "failed"
+  | "unreachable"
+  | "stopped"
+  | "not_started";
 
 interface HostRecap {
   status: HostStatus;
   error?: string;
   readonly counts: ReturnType<typeof zeroCounts>;
+}
+
+function statusOf(
+  { failed, changed, unknown, ok }: HostRecap["counts"],
+  isStopped: boolean,
+): HostStatus {
+  if (failed > 0) return "failed";
+  if (changed > 0) return "changed";
+  if (isStopped) return ok + unknown > 0 ? "stopped" : "not_started";
+  return unknown > 0 ? "unknown" : "ok";
 }
 
 /** The result of an ad-hoc command or module on one host. */
@@ -75,6 +93,7 @@ export class Progress {
   readonly #hosts = new Map<string, HostRecap>();
   /** The notes of each host's running task that are already printed. */
   readonly #printedNotes = new Map<string, Set<string>>();
+  readonly #stopped = new Set<string>();
   #hostWidth = 0;
 
   constructor(
@@ -178,11 +197,12 @@ export class Progress {
         (hasRun ? this.#hostOf(sid) + this.#describe(counts) : sid),
       ]);
     }
-    const outcomes = (["changed", "ok", "failed", "unreachable", "not_started"] as const)
-      .flatMap((status) => {
-        const count = this.countHosts(status);
-        return count > 0 ? `${count} ${this.#wordFor(status)}` : [];
-      });
+    const outcomes =
+      (["changed", "ok", "unknown", "failed", "unreachable", "stopped", "not_started"] as const)
+        .flatMap((status) => {
+          const count = this.countHosts(status);
+          return count > 0 ? `${count} ${this.#wordFor(status)}` : [];
+        });
     this.#write({ type: "summary", success, dry_run: this.options.isDry, ...this.counts }, [
       "",
       hosts.length > 0 ? `Hosts: ${outcomes.join(", ")}` : this.#describe(this.counts),
@@ -190,13 +210,14 @@ export class Progress {
   }
 
   /** Counts a result, and returns the start of its line. */
-  #count({ sid, status }: Pick<TaskReport, "sid" | "status">): string {
+  #count({ sid, status, isStopped }: Pick<TaskReport, "sid" | "status" | "isStopped">): string {
     const kind = status === "timed_out" ? "failed" : status;
     const host = this.#hosts.get(sid);
     this.counts[kind]++;
     if (host !== undefined) {
       host.counts[kind]++;
-      host.status = host.counts.failed > 0 ? "failed" : host.counts.changed > 0 ? "changed" : "ok";
+      if (isStopped) this.#stopped.add(sid);
+      host.status = statusOf(host.counts, this.#stopped.has(sid));
     }
     return paint(COLOURS[status], this.#wordFor(status).padEnd(WIDTH));
   }

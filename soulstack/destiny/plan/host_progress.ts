@@ -58,6 +58,8 @@ export interface Job {
   hasRun?: boolean;
   /** Whether the conditions of the task have skipped it. */
   isExcluded?: boolean;
+  /** Set if the task was skipped because the run had failed. */
+  isStopped?: true;
   result?: Result;
 }
 
@@ -341,7 +343,11 @@ export class HostProgress {
     if (this.#isLost(job)) {
       return this.#isRescuing ? SKIPPED : lost(job, undefined);
     }
-    if (this.#isStopped(entry)) return SKIPPED;
+    if (this.#isStopped(entry)) {
+      // A host that the task does not select has missed nothing.
+      if (!view.plan.deselected.has(entry) && view.mayBeFor(entry, sid)) job.isStopped = true;
+      return SKIPPED;
+    }
     if (view.plan.deselected.has(entry)) return SKIPPED;
     if (view.runsElsewhere(entry, sid) && !this.#findBegunBlock(entry)) {
       job.isExcluded = true;

@@ -25,6 +25,8 @@ export interface TaskReport {
   readonly diff: string;
   /** Set for a task with `no_log`. */
   readonly isUnlogged?: true;
+  /** Set if the task was skipped because the run had failed. */
+  readonly isStopped?: true;
   readonly faults: readonly Finding[];
 }
 
@@ -44,7 +46,7 @@ export function masked(findings: readonly Finding[], secrets: Secrets): Finding[
 
 export function reportOf(
   sid: string,
-  { entry: { task }, turn, attempts, sent }: Job,
+  { entry: { task }, turn, attempts, sent, isStopped }: Job,
   result: Result,
   secrets: Secrets,
 ): TaskReport {
@@ -61,6 +63,7 @@ export function reportOf(
     status,
     isIgnored: ignored !== undefined,
     attempts,
+    ...isStopped && { isStopped },
   };
   if (action.kind === "module" && action.isUnlogged) {
     return {
