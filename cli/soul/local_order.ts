@@ -155,6 +155,7 @@ function operationOf(
       scenario,
       state: state.value,
       references: state.references,
+      secretPaths: state.secretPaths,
       incarnation: { name, ref: "local", spec },
     },
   };

@@ -23,7 +23,7 @@ interface Start {
  */
 export function saveState(
   { what, isDry, members, sids }: Plan,
-  { state: value, references = [] }: RunAction & { kind: "commit" },
+  { state: value, references = [], secretPaths }: RunAction & { kind: "commit" },
   { before: stored, targets }: Start,
   { state: file, tags, skipTags }: ApplyOptions,
   progress: Progress,
@@ -40,7 +40,7 @@ export function saveState(
     }
   } else if (value !== undefined) {
     if (keepsInput(what)) skippedHosts = [];
-    write({ state: { value, references }, skippedHosts }, file);
+    write({ state: { value, references, secretPaths }, skippedHosts }, file);
   } else {
     progress.note("The state is not changed, because the run left out tasks or hosts");
     const isLimited = parseTags(tags, skipTags) || targets.some(({ settings }) => !settings);

@@ -94,7 +94,11 @@ export function findState(
       `"${path}" has state schema version ${version}, but the service uses version ${service.stateVersion}: add --upgrade to migrate it`,
     );
   }
-  const stored = { value: state, references: referencesOf(node?.get("references")?.value ?? []) };
+  const stored = {
+    value: state,
+    references: referencesOf(node?.get("references")?.value ?? []),
+    secretPaths: node?.get("secret_paths")?.items.map(({ value }) => textsOf(value)),
+  };
   const current = Number(version) === service.stateVersion
     ? stored
     : migrateState(service, stored, Number(version));
@@ -135,6 +139,7 @@ export function writeState(
     state_schema_version: service.stateVersion,
     state: toJson(state.value),
     ...state.references.length > 0 && { references: state.references },
+    ...state.secretPaths?.[0] && { secret_paths: state.secretPaths },
     ...skippedHosts.length > 0 && { skipped_hosts: skippedHosts },
     ...Object.keys(applied).length > 0 && { input: toJson(applied), newer_state: newerState },
     ...journal !== undefined && { journal: toJson(journal) },

@@ -3,9 +3,9 @@
 /**
  * Resolves `vault:` secret references and masks the secrets of one run in its output.
  *
- * A value derived from a secret is also a secret. To detect this, an expression or template that
- * reads a secret is evaluated a second time with the secret masked. Any output that differs was
- * derived from the secret.
+ * A value derived from a secret is masked too. To detect this, an expression or template that reads
+ * a secret's text is evaluated a second time with that text masked. Masking can hit an ordinary
+ * word, so it decides nothing else: `redaction.ts` says which values are secret.
  *
  * @module
  */

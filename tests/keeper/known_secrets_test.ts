@@ -13,6 +13,9 @@ import { TIMINGS } from "./site.ts";
 
 const INPUT = { word: { type: "string", secret: true }, text: { type: "string", default: "a" } };
 
+/** The Keeper masks a line that the host takes for public. */
+const HIDDEN = /^-(?:word REDACTED$|\(not shown: )/m;
+
 function writeTask(path: string): object {
   const content = "${ input.text }\nword ${ default(input.word, 'none') }\n";
   return { module: "core.file.present", params: { path, mode: "0644", content } };
@@ -22,6 +25,9 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
   const { fleet, url } = await stack.startKeeper("a", TIMINGS);
   const [admin, { folder }, name] = [byRest(url, stack.token), stack, "app"];
   const file = `${folder}/conf`;
+  // The records of the agents decide what a diff shows, so other tests must not share them.
+  Deno.env.set("SOUL_PLUGIN_CACHE", `${folder}/cache`);
+  stack.defer(() => Deno.env.delete("SOUL_PLUGIN_CACHE"));
   const wait = {
     module: "core.exec.run",
     register: "waited",
@@ -53,7 +59,7 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
       },
       slow: {
         input: INPUT,
-        tasks: [wait, { ...writeTask(file), when: "register.waited.exit_code == 0" }],
+        tasks: [wait, { ...writeTask(file), when: "!register.waited.failed" }],
       },
     }),
   );
@@ -72,13 +78,13 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
     await admin("incarnation.check-drift", { name, input: request.input });
     const { status, drift_check } = await admin("incarnation.get", { name });
     assert.deepEqual([status, drift_check], ["drift", "unchecked"]);
-    assert.match(await checkDiff(), /^-word REDACTED$/m);
+    assert.match(await checkDiff(), HIDDEN);
   });
 
   await t.step("after a failed run and an unlock", async () => {
     await ended(stack, await run("fail", { word: "MARKED-failed" }));
     await admin("incarnation.unlock", { name, reason: "seen" });
-    assert.match(await checkDiff(), /^-word REDACTED\n\+word none$/m);
+    assert.match(await checkDiff(), HIDDEN);
   });
 
   await t.step("a former secret does not make a value of this run secret", async () => {
@@ -99,7 +105,7 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
     Deno.removeSync(`${folder}/slow`);
     await succeeds(stack, check.apply_id);
     const diffs = await column(admin("run.tasks", { name, apply_id: check.apply_id }), "diff");
-    assert.match(diffs.join(), /^-word REDACTED$/m);
+    assert.match(diffs.join(), HIDDEN);
   });
 
   await t.step("after a push", async () => {
@@ -112,7 +118,7 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
       const push = await admin("push.apply", { destiny: "site@v1", inventory: ["a.test"], input });
       await succeeds(stack, push.apply_id);
     }
-    assert.match(await dumpRows(stack), /pushed\n@@.*\n a\n-word REDACTED/);
+    assert.match(await dumpRows(stack), /pushed\n@@.*\n a\n-\(not shown: /);
   });
 
   await t.step("after another incarnation or a push has written to the same file", async () => {
@@ -120,7 +126,8 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
     const other = { name: "other", service: name, covens: ["web"] };
     const input = { word: "MARKED-incarnation" };
     await succeeds(stack, (await admin("incarnation.create", { ...other, input })).apply_id);
-    assert.match(await checkDiff(), /^-word REDACTED$/m);
+    assert.match(await checkDiff(), HIDDEN);
+    await succeeds(stack, run("other", {}));
     Deno.writeTextFileSync(file, "word MARKED-push\n");
     assert.match(await checkDiff(), /^-word REDACTED$/m);
   });
@@ -128,6 +135,8 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
   await t.step("a diff does not confirm a guess of the secret of another host", async () => {
     const hosts = [{ sid: "b.test" }];
     await admin("incarnation.update-hosts", { name, mode: "replace", hosts });
+    Deno.removeSync(file);
+    await succeeds(stack, run("other", {}));
     Deno.writeTextFileSync(file, "word MARKED-incarnation\n");
     assert.match(await checkDiff(), /^-word MARKED-incarnation$/m);
     await stack.sql`delete from runs where kind = 'drift'`;

@@ -107,6 +107,7 @@ export async function openShell(
     ROOT,
     PATH: `${bin}:${Deno.env.get("PATH")}`,
     HOME: home,
+    SOUL_PLUGIN_CACHE: `${home}/.cache/soul-stack/plugins`,
     TMPDIR: home,
     XDG_CONFIG_HOME: home,
     KUBECONFIG: join(home, "kubeconfig"),

@@ -22,7 +22,7 @@ import {
   placeOf,
   readExpression,
 } from "./expression.ts";
-import type { Scope } from "./scope.ts";
+import { readSecret, type Scope } from "./scope.ts";
 
 /** A parsed YAML value whose expressions and secret references are not evaluated yet. */
 export type Cell =
@@ -173,7 +173,7 @@ export function renderCell(cell: Cell, scope: Scope): Value {
     case "constant":
       return cell.node.value;
     case "secret":
-      return scope.secrets.resolve(cell.reference, cell.node.place);
+      return readSecret(scope, cell.reference, cell.node.place);
     case "list":
       return cell.items.map((item) => renderCell(item, scope));
     case "map":

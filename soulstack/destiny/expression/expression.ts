@@ -38,7 +38,7 @@ import {
   type SecretPath,
 } from "./parse.ts";
 import { findPattern } from "./pattern.ts";
-import { type Scope, valuesFor } from "./scope.ts";
+import { readSecret, type Scope, valuesFor } from "./scope.ts";
 import { findPathFault, isConfining, prefixOf } from "./secret_path.ts";
 
 /** A parsed expression and its location in a source file. */
@@ -238,7 +238,7 @@ export function evaluate(expression: Expression, scope: Scope): Value {
   let missing: unknown;
   const vault = (reference: string): Value => {
     try {
-      const value = secrets.resolve(reference, node.place);
+      const value = readSecret(scope, reference, node.place);
       fetched.set(reference, value);
       return value;
     } catch (error) {
@@ -259,7 +259,7 @@ export function evaluate(expression: Expression, scope: Scope): Value {
   const result = compute(parsed, values, { nowMs, vault, checkPath, mark: watch });
   if (missing !== undefined) throw missing;
   if (typeof result === "boolean") return result;
-  const ofMasked = fetched.size === 0 && !secrets.areIn(values)
+  const ofMasked = scope.isRedacted || fetched.size === 0 && !secrets.areIn(values)
     ? result
     : compute(parsed, mapOf(secrets.maskValue(values)), {
       nowMs,

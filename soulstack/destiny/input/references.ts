@@ -31,6 +31,8 @@ export interface Reference {
 export interface Traced {
   readonly value: ValueMap;
   readonly references: readonly Reference[];
+  /** The parts of a state that come from secrets in any way. */
+  readonly secretPaths?: readonly (readonly string[])[] | undefined;
 }
 
 export function isReference(value: Value | undefined): value is string {

@@ -29,8 +29,14 @@ export function mergeChanges(changes: readonly EarlierChange[]): EarlierChange[]
 }
 
 /** Returns the register of a source on a host, as if the change had happened in this run. */
-function registerWith(view: View, source: Entry, sid: string, { items }: EarlierChange): Value {
-  const own = view.results.own(source, sid);
+function registerWith(
+  view: View,
+  source: Entry,
+  sid: string,
+  { items }: EarlierChange,
+  isRedacted: boolean,
+): Value {
+  const own = view.results.own(source, sid, isRedacted);
   const mark = (value: Value) => ({ ...mapOf(value), changed: true, skipped: false });
   if (!isList(own)) return mark(own);
   // A loop that this run has skipped has no results.
@@ -50,22 +56,24 @@ export function withEarlierChanges(
   changes: readonly EarlierChange[],
 ): (scope: Scope, sid: string) => Scope {
   const byName = Map.groupBy(changes, ({ register }) => register);
-  const made = new Map<EarlierChange, Value>();
-  const bySid = (source: Entry, sid: string) =>
+  const [plain, redacted] = [new Map<EarlierChange, Value>(), new Map<EarlierChange, Value>()];
+  const bySid = (source: Entry, sid: string, isRedacted: boolean) =>
     Object.fromEntries((byName.get(source.task.register ?? "") ?? []).map((change) => {
-      const value = made.get(change) ?? registerWith(view, source, change.sid ?? sid, change);
+      const made = isRedacted ? redacted : plain;
+      const value = made.get(change) ??
+        registerWith(view, source, change.sid ?? sid, change, isRedacted);
       made.set(change, value);
       return [source.isOnKeeper ? sid : change.sid ?? sid, value];
     }));
   return (scope, sid) => {
-    const patch = (variable: string) => (keys?: readonly string[]) =>
+    const patch = (variable: string) => (keys?: readonly string[], isRedacted = false) =>
       Object.fromEntries(
-        Object.entries(mapOf(valueIn(scope, variable, keys))).map(([name, value]) => {
+        Object.entries(mapOf(valueIn(scope, variable, keys, isRedacted))).map(([name, value]) => {
           const source = registers.get(name);
           if (source === undefined) return [name, value];
           return variable === "register" || source.isOnKeeper
-            ? [name, fieldOf(bySid(source, sid), sid) ?? value]
-            : [name, { ...mapOf(value), ...bySid(source, sid) }];
+            ? [name, fieldOf(bySid(source, sid, isRedacted), sid) ?? value]
+            : [name, { ...mapOf(value), ...bySid(source, sid, isRedacted) }];
         }),
       );
     return extend(scope, {

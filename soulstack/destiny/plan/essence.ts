@@ -9,24 +9,35 @@
 
 import { normalize } from "node:path/posix";
 import type { ValueMap } from "../../../lib/lang/template/values.ts";
-import { type Cell, renderCell, renderItems } from "../expression/cell.ts";
+import { type Cell, renderCell } from "../expression/cell.ts";
 import { evaluateCondition } from "../expression/expression.ts";
+import { bindItems, redactCell } from "../expression/redact_cell.ts";
 import { extend, type Scope } from "../expression/scope.ts";
 import { sourceError } from "../finding.ts";
+import { mapValues } from "../input/merge.ts";
+import { partOf } from "../redaction.ts";
 import type { Essence } from "../source/essence.ts";
 import { mapOf, mergeDeeply, textsOf } from "../value.ts";
 
-/** Merges the layers that apply to a host. */
+/** Merges the layers that apply to a host, and returns the result with its redacted form. */
 export function mergeEssence(
   { files, stack }: Essence,
   host: { sid: string; covens: readonly string[]; family: string },
   outer: Scope,
-): ValueMap {
+): { merged: ValueMap; redacted: ValueMap } {
   const { sid, covens, family } = host;
   let merged: ValueMap = {};
-  const ofHost = extend(outer, { host: { sid, covens }, vars: () => merged });
+  let redacted: ValueMap = {};
+  const ofHost = extend(outer, {
+    host: { sid, covens },
+    vars: (_, isRedacted) => isRedacted ? redacted : merged,
+  });
   const lay = (cell: Cell | undefined, scope: Scope) => {
-    if (cell !== undefined) merged = mergeDeeply(merged, mapOf(renderCell(cell, scope)));
+    if (cell === undefined) return;
+    const layer = mapOf(renderCell(cell, scope));
+    const hidden = redactCell(cell, scope, layer);
+    redacted = mergeDeeply(redacted, mapValues(layer, (_, key) => partOf(hidden, key)));
+    merged = mergeDeeply(merged, layer);
   };
   if (stack === undefined) {
     const names = [
@@ -39,7 +50,7 @@ export function mergeEssence(
   for (const { file, inline, when, isOptional, items, as } of stack ?? []) {
     const scopes = items === undefined
       ? [ofHost]
-      : renderItems(items, ofHost).map(([, item]) => extend(ofHost, { [as]: item }));
+      : bindItems(items, ofHost).map(({ item }) => extend(ofHost, { [as]: item }));
     for (const scope of scopes) {
       if (!evaluateCondition(when, scope)) continue;
       lay(inline, scope);
@@ -55,5 +66,5 @@ export function mergeEssence(
       lay(files.get(name), ofHost);
     }
   }
-  return merged;
+  return { merged, redacted };
 }

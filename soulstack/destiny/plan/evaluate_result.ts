@@ -13,22 +13,25 @@ import {
   type TaskEvent,
   TaskStatus,
 } from "../../../proto/gen/soul/keeper_pb.ts";
-import { renderCells } from "../expression/cell.ts";
+import { renderCell, renderCells } from "../expression/cell.ts";
 import { evaluateCondition, placeOf } from "../expression/expression.ts";
+import { redactCell, redactCells } from "../expression/redact_cell.ts";
 import { extend, type Scope, valueIn } from "../expression/scope.ts";
 import { findingsOf, sourceError, type SourcePosition } from "../finding.ts";
 import { checkInput } from "../input/check.ts";
 import type { Contract } from "../input/field.ts";
+import { redactInput } from "../input/redact_input.ts";
 import { parseOutcome } from "../modules/ansible_owed.ts";
 import { describeRoleTasks } from "../modules/ansible_role.ts";
 import { ANSIBLE, outputLinesOf, ROLE } from "../modules/ansible_states.ts";
 import { MODULE_STATES } from "../modules/catalogue.ts";
 import { MAX_INLINE_MIB, streamsOf } from "../modules/file_streams.ts";
 import { lastLines, OUTPUT_FIELDS } from "../modules/output_streams.ts";
-import { PRINT } from "../source/module_task.ts";
+import { hasSecret } from "../redaction.ts";
+import { PRINT, resultFieldsOf } from "../source/module_task.ts";
 import type { ModuleAction } from "../source/task.ts";
 import { fromJson, mapOf } from "../value.ts";
-import { hasFailed, registerOf, type Result, type Status } from "./results.ts";
+import { fieldsOf, hasFailed, registerOf, type Result, type Status } from "./results.ts";
 
 /** A task that was sent to an agent, with the context needed to evaluate its result. */
 export interface SentTask {
@@ -102,7 +105,7 @@ export function evaluateResult(
     }
     return hasFailed(result)
       ? { ...result, wantsRetry: until === undefined }
-      : { ...result, output: outputOf(result, sent) };
+      : { ...result, ...outputOf(result, sent) };
   } catch (error) {
     const failure = failureOf(error);
     // A failed module has no result fields, and its own error is more useful than this error.
@@ -127,7 +130,32 @@ function explainError(task: RenderedTask, code: string, message: string): string
   return `The agent of this host is too old for ${feature}: upgrade and restart the agent`;
 }
 
-function resultOf(event: TaskEvent, { action, task, place, scope }: SentTask): Result {
+/** Names the fields of a result that are secret. A program can print a secret in any form. */
+function listSecretFields(fields: ValueMap, { action, task, scope }: SentTask): string[] {
+  if (action.module === "core.vault.kv-read" && !task.noDiff) return ["data"];
+  const content = ["content", "content_base64"];
+  if (!task.noDiff) {
+    return action.module === "core.file.read" && task.params?.secret !== false ? content : [];
+  }
+  const isOpaque = resultFieldsOf(action.state) === undefined || task.module === ROLE;
+  const repeatsSecret = (name: string) => {
+    const [cell, value] = [action.params.get(name), fields[name] ?? null];
+    if (isOpaque || cell === undefined) return isOpaque && typeof value !== "bigint";
+    const given = renderCell(cell, scope);
+    return hasSecret(given, redactCell(cell, scope, given));
+  };
+  return [
+    ...OUTPUT_FIELDS,
+    ...content,
+    "body",
+    "data",
+    "ignored_error",
+    ...Object.keys(fields).filter(repeatsSecret),
+  ];
+}
+
+function resultOf(event: TaskEvent, sent: SentTask): Result {
+  const { action, task, place, scope } = sent;
   const status = STATUSES[event.status] ?? "failed";
   const reported = mapOf(fromJson(event.registerData ?? {}));
   const { journal, ...ofRole } = reported;
@@ -147,10 +175,12 @@ function resultOf(event: TaskEvent, { action, task, place, scope }: SentTask): R
   if (action.module === "core.file.read" && task.params?.secret !== false) {
     scope.secrets.hide([fields["content"] ?? "", fields["content_base64"] ?? ""]);
   }
+  const secretFields = listSecretFields(fields, sent);
   const { code = "cancelled", message = "The task was cancelled" } = event.error ?? {};
   return {
     status,
     ...role && { role },
+    ...secretFields.length > 0 && { secretFields },
     ...(status !== "skipped" || "reason" in fields) && { fields },
     notes: [
       ...task.module === ROLE ? describeRoleTasks(fields["tasks"], task.noDiff) : event.changes,
@@ -171,9 +201,11 @@ function printedBy({ params = {} }: RenderedTask): string[] {
 }
 
 function withSelf(result: Result, { scope }: SentTask): Scope {
-  const self = registerOf([result], result.fields);
   return extend(scope, {
-    register: (keys) => ({ ...mapOf(valueIn(scope, "register", keys)), self }),
+    register: (keys, isRedacted) => ({
+      ...mapOf(valueIn(scope, "register", keys, isRedacted)),
+      self: registerOf([result], fieldsOf(result, isRedacted)),
+    }),
   });
 }
 
@@ -186,7 +218,7 @@ function getOutputTail({ fields = {} }: Result, { task }: SentTask): string[] {
 
 function judgeExitCode(result: Result, sent: SentTask): Result {
   const code = result.fields?.["exit_code"] ?? 0n;
-  if (code === 0n || hasFailed(result) || !sent.action.failsOnExitCode()) return result;
+  if (code === 0n || hasFailed(result) || !sent.action.failsOnExitCode) return result;
   const { findings } = sourceError(sent.place, "exit_code", `The command exited with code ${code}`);
   return { ...result, status: "failed", notes: getOutputTail(result, sent), faults: findings };
 }
@@ -222,12 +254,12 @@ function applyResultConditions(reported: Result, sent: SentTask, { changes }: Ta
   };
 }
 
-function outputOf(result: Result, sent: SentTask): ValueMap {
+function outputOf(result: Result, sent: SentTask): Pick<Result, "output" | "redactedOutput"> {
   const { action, output, scope, place } = sent;
   const fields = new Map([...output].filter(([name]) => action.output.has(name)));
-  return checkInput(fields, renderCells(action.output, withSelf(result, sent)), {
-    scope,
-    place,
-    origin: "made",
-  });
+  const inner = withSelf(result, sent);
+  const given = renderCells(action.output, inner);
+  const checked = checkInput(fields, given, { scope, place, origin: "made" });
+  const redacted = redactCells(action.output, inner, given);
+  return { output: checked, redactedOutput: redactInput(fields, checked, given, redacted) };
 }

@@ -2,7 +2,7 @@
 
 /**
  * Recognizes a task, a loop item or the input of a destiny in a later run, although its position or
- * some of its fields have changed. A fingerprint holds only hashes, of values with secrets masked.
+ * some of its fields have changed. A fingerprint holds only hashes, of redacted values.
  *
  * @module
  */
@@ -20,6 +20,14 @@ export interface Identity {
   readonly fields: ReadonlySet<string>;
   readonly whole: string;
   readonly fingerprint: Fingerprint;
+  /** The identity in the entries of 0.7.0 and earlier, which masked every text that equals a secret. */
+  readonly former?: () => Identity | undefined;
+}
+
+/** A value with its redacted form, which identifies it: a short secret can be guessed from a hash. */
+export interface Identified<T extends Value = Value> {
+  readonly value: T;
+  readonly redacted: T;
 }
 
 const MAX_FIELDS = 24;
@@ -46,13 +54,25 @@ export function identify(
 }
 
 /** A field that all values share, such as a release, does not say what a task acts on. */
-export function identifyValues(values: readonly Value[], secrets: Secrets): Identity[] {
-  // A short secret can be guessed from its hash, and `maskValue` leaves the keys of maps as they are.
-  const show = (field: Value) => secrets.mask(showValue(secrets.maskValue(field)));
+function identifyFields(values: readonly Value[], show: (field: Value) => string): Identity[] {
   return identify(
     values.map((value) => (isMap(value) ? Object.entries(value) : [value]).map(show)),
     (count) => count < values.length || !isMap(values[0] ?? null),
   );
+}
+
+export function identifyValues(all: readonly Identified[], secrets: Secrets): Identity[] {
+  let former: Identity[] | undefined;
+  const identifyFormer = () =>
+    identifyFields(
+      all.map(({ value }) => value),
+      (field) => secrets.mask(showValue(secrets.maskValue(field))),
+    );
+  return identifyFields(all.map(({ redacted }) => redacted), showValue)
+    .map((identity, index) => ({
+      ...identity,
+      former: () => (former ??= identifyFormer())[index],
+    }));
 }
 
 /**
@@ -65,11 +85,17 @@ export function recognize<T>(
   identityOf: (candidate: T) => Identity | undefined,
 ): T[] {
   const [whole, ...own] = fingerprint.split(" ");
-  return firstMatches(candidates, [
-    (each) => identityOf(each)?.whole === whole,
-    (each) => own.every((field) => identityOf(each)?.fields.has(field)),
-    (each) => own.some((field) => identityOf(each)?.fields.has(field)),
-  ]);
+  const tests: ((identity: Identity | undefined) => boolean)[] = [
+    (identity) => identity?.whole === whole,
+    (identity) => own.every((field) => identity?.fields.has(field)),
+    (identity) => own.some((field) => identity?.fields.has(field)),
+  ];
+  return firstMatches(
+    candidates,
+    tests.flatMap((
+      test,
+    ) => [(each: T) => test(identityOf(each)), (each: T) => test(identityOf(each)?.former?.())]),
+  );
 }
 
 /** Like {@linkcode recognize} for many fingerprints, in linear time while the values are unchanged. */

@@ -45,6 +45,8 @@ export type EarlierChange = {
 
 /** Contains no secrets. Entries of 0.4.0 have none of the optional fields. */
 export type JournalEntry = {
+  /** The ID from before a migration changed its hashes. */
+  readonly id?: string;
   /** By default `onchanges`. */
   readonly kind?: WorkKind;
   /** The scenario or destiny that ran last. */
@@ -93,9 +95,10 @@ export function isUnfinished(entry: JournalEntry): boolean {
 
 /** Returns the ID that an operator closes an entry with. The same work has one ID on all hosts. */
 export function idOf(
-  { kind = "onchanges", within, name, task, input, isRemoved, subjects = [], triggers }:
+  { id, kind = "onchanges", within, name, task, input, isRemoved, subjects = [], triggers }:
     JournalEntry,
 ): string {
+  if (id !== undefined) return id;
   const hashes = subjects.map(({ hash, isPartial }) => isPartial ? [hash, triggers] : hash);
   return shortHash(JSON.stringify([kind, within, name, task, input, isRemoved, ...hashes]));
 }

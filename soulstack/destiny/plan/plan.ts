@@ -11,18 +11,21 @@ import { isList, type Value, type ValueMap } from "../../../lib/lang/template/va
 import { type Cells, renderCell } from "../expression/cell.ts";
 import { EmptyValues } from "../expression/empty_values.ts";
 import { evaluateCondition, placeOf } from "../expression/expression.ts";
-import { extend, lazyMap, type Scope } from "../expression/scope.ts";
+import { redactCell } from "../expression/redact_cell.ts";
+import { type Binding, bindSecret, extend, lazyMap, type Scope } from "../expression/scope.ts";
 import { Findings, sourceError, type SourcePosition } from "../finding.ts";
 import { checkInput, type OnReference } from "../input/check.ts";
+import { redactInput } from "../input/redact_input.ts";
 import { CONVERGE } from "../input/stored.ts";
 import type { Circumstances } from "../modules/ansible_differences.ts";
 import type { Decrypt, RoleInventory } from "../modules/ansible_inventory.ts";
+import { partAt, type Path, redactPaths, secretsAt } from "../redaction.ts";
 import { type Secrets, VAULT_PREFIX } from "../secrets.ts";
 import type { ServiceDefinition } from "../source/definition.ts";
 import type { Scenario } from "../source/scenario.ts";
 import type { Destiny, Unit } from "../source/task.ts";
 import { hasReference, type Reference, replaceReferenced } from "../input/references.ts";
-import { fieldOf, mapOf, mergeDeeply, textsOf } from "../value.ts";
+import { fieldOf, mapOf, mergeDeeply, showValue, textsOf } from "../value.ts";
 import { withEarlierRules } from "./earlier_rules.ts";
 import { mergeEssence } from "./essence.ts";
 import { type Entry, mayChangeHosts, type Outline, outlineOf } from "./outline.ts";
@@ -74,6 +77,8 @@ export interface Operation {
   readonly state: ValueMap;
   /** The values of the state that came from a `vault:` reference. */
   readonly references?: readonly Reference[] | undefined;
+  /** The parts of the state that earlier runs have computed from secrets. */
+  readonly secretPaths?: readonly Path[] | undefined;
 }
 
 /** The specification of a run: all of its inputs except the hosts' replies. */
@@ -181,13 +186,15 @@ export function makePlan(order: RunSpec): Plan {
     },
     acceptInput(order),
   ];
+  if ("scenario" in what) secrets.hideDerived(secretsAt(what.state, what.secretPaths ?? []));
+  const boundInput = bindSecret(input, () => redactRunInput(order, input));
   const members = order.hosts.toSorted((a, b) => a.sid < b.sid ? -1 : 1);
   const hosts = members.map(({ facts, connection: _, ...registered }) => ({
     ...facts,
     ...registered,
   }));
   const scopeFor = (member: Member | undefined, soulprint: ValueMap): Scope => {
-    const scope = withFileVars(unit, extend(bare, { input, soulprint }));
+    const scope = withFileVars(unit, extend(bare, { input: boundInput, soulprint }));
     return "scenario" in what ? withIncarnation(what, member, hosts.length, scope) : scope;
   };
   // Values that are computed once per run get no `soulprint.self` and use the first host's essence.
@@ -234,6 +241,25 @@ export function makePlan(order: RunSpec): Plan {
   };
 }
 
+/** An input field that has the value of a secret state field may have been taken from there. */
+function redactRunInput({ what, input: given }: RunSpec, input: ValueMap): ValueMap {
+  if (!("scenario" in what)) return redactInput(what.input, input, given);
+  const { scenario, state, secretPaths = [] } = what;
+  const isStored = (path: Path) =>
+    showValue(partAt(given, path)) === showValue(partAt(state, path));
+  const redacted = mapOf(redactPaths(given, secretPaths.filter(isStored)));
+  return redactInput(scenario.input, input, given, redacted);
+}
+
+/** Any scenario may have stored the input of the incarnation. */
+function redactSpec({ service, incarnation: { spec } }: Operation): ValueMap {
+  if (spec["input"] === undefined) return spec;
+  const given = mapOf(spec["input"]);
+  const input = service.scenarios.values()
+    .reduce((sofar, { input }) => redactInput(input, given, given, sofar), given);
+  return { ...spec, input };
+}
+
 /** Returns the paths of a manifest's `vault_scope` for one incarnation. */
 export function resolveVaultScope(paths: readonly string[], incarnation: string): string[] {
   return paths.map((path) => path.replaceAll("{incarnation}", () => incarnation));
@@ -267,31 +293,43 @@ function checkStandalone({ leaves }: Outline): void {
   );
 }
 
-function computeOf({ compute }: Scenario, scope: Scope): ValueMap {
-  const made = new Map<string, Value>();
-  const sofar = lazyMap(() => made.keys(), (name) => made.get(name));
+function computeOf({ compute }: Scenario, scope: Scope): Binding {
+  const [made, redacted] = [new Map<string, Value>(), new Map<string, Value>()];
+  const sofar = lazyMap(
+    () => made.keys(),
+    (name, isRedacted) => (isRedacted ? redacted : made).get(name),
+  );
+  const inner = extend(scope, { compute: sofar });
   for (const [name, cell] of compute) {
-    made.set(name, renderCell(cell, extend(scope, { compute: sofar })));
+    const value = renderCell(cell, inner);
+    redacted.set(name, redactCell(cell, inner, value));
+    made.set(name, value);
   }
-  return sofar();
+  return sofar;
 }
 
 function withIncarnation(
-  { service, incarnation: { name, ref, spec }, state }: Operation,
+  operation: Operation,
   member: Member | undefined,
   count: number,
   outer: Scope,
 ): Scope {
-  const scope = extend(outer, {
+  const { service, incarnation: { name, ref, spec }, state, secretPaths = [] } = operation;
+  const incarnation = {
+    name,
+    service: service.name,
+    service_version: ref,
+    spec,
     state,
-    incarnation: {
-      name,
-      service: service.name,
-      service_version: ref,
-      spec,
-      state,
-      host_count: BigInt(count),
-    },
+    host_count: BigInt(count),
+  };
+  const redactState = () => redactPaths(state, secretPaths);
+  const scope = extend(outer, {
+    state: bindSecret(state, redactState),
+    incarnation: bindSecret(
+      incarnation,
+      () => ({ ...incarnation, spec: redactSpec(operation), state: redactState() }),
+    ),
   });
   const host = {
     sid: "",
@@ -299,27 +337,37 @@ function withIncarnation(
     ...member,
     family: String(fieldOf(fieldOf(member?.facts, "os"), "family")),
   };
-  let essence: ValueMap | undefined;
+  let essence: { value: ValueMap; redacted: ValueMap } | undefined;
+  const mergeAll = () => {
+    const [{ merged, redacted }, own] = [
+      mergeEssence(service.essence, host, scope),
+      mapOf(spec["essence"]),
+    ];
+    return { value: mergeDeeply(merged, own), redacted: mergeDeeply(redacted, own) };
+  };
   return extend(scope, {
-    essence: () =>
-      essence ??= mergeDeeply(mergeEssence(service.essence, host, scope), mapOf(spec["essence"])),
+    essence: (_, isRedacted) => (essence ??= mergeAll())[isRedacted ? "redacted" : "value"],
   });
 }
 
 /** Creates a map whose values are rendered on first access. */
 export function lazyCells(cells: Cells, scopeOf: () => Scope): ReturnType<typeof lazyMap> {
-  const made = new Map<string, Value>();
-  return lazyMap(() => cells.keys(), (name) => {
+  const [made, redacted] = [new Map<string, Value>(), new Map<string, Value>()];
+  return lazyMap(() => cells.keys(), (name, isRedacted) => {
     const cell = cells.get(name);
-    if (cell !== undefined && !made.has(name)) made.set(name, renderCell(cell, scopeOf()));
-    return made.get(name);
+    if (cell === undefined) return undefined;
+    if (!made.has(name)) made.set(name, renderCell(cell, scopeOf()));
+    if (isRedacted && !redacted.has(name)) {
+      redacted.set(name, redactCell(cell, scopeOf(), made.get(name) ?? null));
+    }
+    return (isRedacted ? redacted : made).get(name);
   });
 }
 
 /** Adds the variables from the `vars.yml` of a scenario or destiny to a scope. */
 export function withFileVars({ vars }: Unit, outer: Scope): Scope {
   const values = lazyCells(vars, () => scope);
-  const fileVar = (name: string) => fieldOf(values([name]), name);
+  const fileVar = (name: string, isRedacted?: boolean) => fieldOf(values([name], isRedacted), name);
   const scope: Scope = { ...extend(outer, { vars: values }), fileVar };
   return scope;
 }

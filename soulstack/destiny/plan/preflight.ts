@@ -21,6 +21,7 @@ import { SENT_AS } from "../source/module_task.ts";
 import { fieldsOf } from "../source/state_changes.ts";
 import { changeState } from "../state/change.ts";
 import { createIterationLimit } from "../state/paths.ts";
+import { listSecretsOfState } from "../state/secret_paths.ts";
 import { refreshFrom, traceChange, type Traced, traceInput } from "../input/references.ts";
 import { mapOf, textsOf } from "../value.ts";
 import { type Entry, mayChangeHosts, mayMakeSecrets } from "./outline.ts";
@@ -154,7 +155,7 @@ function preflightState(view: View, areHostsKnown: boolean): void {
 export function stateScope(view: View): Scope {
   const { sids, registers } = view.plan;
   return extend(view.topOf(sids.at(-1) ?? KEEPER), {
-    register: viewOf(registers, (entry) => view.results.last(entry)),
+    register: viewOf(registers, (entry, isRedacted) => view.results.last(entry, isRedacted)),
   });
 }
 
@@ -175,7 +176,8 @@ export function finalState(view: View, given: ValueMap): Traced | undefined {
   }
   if (what.scenario.name === CONVERGE) state = refreshFrom(input, state);
   what.service.checkState(state.value);
-  return state;
+  const changes = what.scenario.stateChanges.map(({ change }) => change);
+  return { ...state, secretPaths: listSecretsOfState(changes, scope) };
 }
 
 /** Reads the same secrets, but what is derived from them is not masked in the run. */

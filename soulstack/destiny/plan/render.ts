@@ -16,8 +16,10 @@ import {
 } from "../../../proto/gen/soul/keeper_pb.ts";
 import { renderCell } from "../expression/cell.ts";
 import { evaluateCondition, placeOf } from "../expression/expression.ts";
-import { lazyMap, type Scope, valueIn } from "../expression/scope.ts";
+import { redactCells } from "../expression/redact_cell.ts";
+import { lazyMap, redactedScope, type Scope, valueIn } from "../expression/scope.ts";
 import { Findings, sourceError, type SourcePosition } from "../finding.ts";
+import { hasSecret } from "../redaction.ts";
 import { PRINT, RENDERED, reportParams, SENT_AS } from "../source/module_task.ts";
 import { executableFor, type PluginPin } from "../source/plugins.ts";
 import { templateError } from "../source/sources.ts";
@@ -67,10 +69,11 @@ export function renderTask(
   if (action.state !== undefined) reportParams(action.state, given, node, findings);
   if (scope.tolerate) findings.list().forEach(scope.tolerate);
   else findings.throwErrors();
-  const isTemplate = action.module === RENDERED;
+  const redacted = redactCells(action.params, scope, given);
+  const rendered = action.module === RENDERED && withContent(given, action, scope, node.place);
   const role = action.findRole && completeRole(given, action, ofHost, node.place, placement);
-  const params = isTemplate
-    ? withContent(given, action, scope, node.place)
+  const params = rendered
+    ? rendered.params
     : action.module === PRINT
     ? mapOf(scope.secrets.maskValue(given))
     : SENT_AS.has(action.module)
@@ -85,8 +88,8 @@ export function renderTask(
     params: toJson(storable(params, node.place)) as JsonObject,
     ...action.plugin && { plugin: pluginOf(action.plugin, ofHost, node.place) },
     noLog: action.isUnlogged,
-    noDiff: action.isUnlogged || role?.hasSecret ||
-      scope.secrets.areIn([given, fieldOf(params, "content") ?? null]),
+    noDiff: action.isUnlogged || role?.hasSecret || hasSecret(given, redacted) ||
+      rendered && rendered.hasSecret,
     timeout: action.timeoutMs === undefined ? "" : `${action.timeoutMs}ms`,
     changedVerdict: verdictOf(action.changedWhen),
     failedVerdict: verdictOf(action.failedWhen),
@@ -142,7 +145,10 @@ export function templateDataOf(template: Template, given: ValueMap, scope: Scope
   const self = mapOf(fieldOf(valueIn(scope, "soulprint"), "self"));
   const named = [...template.keysBelow("vars")].filter((name) => !Object.hasOwn(given, name));
   return {
-    vars: { ...lazyMap(() => named, (name) => scope.fileVar?.(name))(), ...given },
+    vars: {
+      ...lazyMap(() => named, (name) => scope.fileVar?.(name, scope.isRedacted))(),
+      ...given,
+    },
     self,
     role: self["role"] ?? "",
     ...lazyMap(() => ["essence", "input"], (key) => valueIn(scope, key) ?? {})(),
@@ -154,7 +160,7 @@ function withContent(
   action: ModuleAction,
   scope: Scope,
   place: SourcePosition,
-): ValueMap {
+): { params: ValueMap; hasSecret: boolean } {
   const { file, template } = action.findTemplate(String(name), place);
   if (template === undefined) {
     throw sourceError(
@@ -178,5 +184,9 @@ function withContent(
       new Findings().attempt(() => fill(mapOf(secrets.maskValue(root)))),
     );
   }
-  return { ...rest, content };
+  // The task's own `vars` are a parameter, so a secret in them counts anyway.
+  const redacted = templateDataOf(template, mapOf(vars), redactedScope(scope));
+  const isSecret = hasSecret(root, redacted) &&
+    new Findings().attempt(() => fill(redacted)) !== content;
+  return { params: { ...rest, content }, hasSecret: isSecret };
 }

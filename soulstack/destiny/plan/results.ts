@@ -8,7 +8,9 @@
 
 import type { Value, ValueMap } from "../../../lib/lang/template/values.ts";
 import type { Finding } from "../finding.ts";
+import { mapValues } from "../input/merge.ts";
 import type { RoleOutcome } from "../modules/ansible_owed.ts";
+import { hasSecret, redactAll } from "../redaction.ts";
 import type { Entry } from "./outline.ts";
 
 /** The placeholder SID for tasks with `on: keeper`. It is not a valid host name. */
@@ -22,8 +24,11 @@ export interface Result {
   readonly status: Status;
   /** The fields that the module returned. */
   readonly fields?: ValueMap;
-  /** The values that the task adds to the output of its destiny. */
+  /** The names of the fields that are secret. */
+  readonly secretFields?: readonly string[];
+  /** The values that the task adds to the output of its destiny, and their redacted form. */
   readonly output?: ValueMap;
+  readonly redactedOutput?: ValueMap;
   readonly faults?: readonly Finding[];
   readonly notes?: readonly string[];
   readonly diff?: string;
@@ -38,6 +43,13 @@ export interface Result {
 /** Whether a task failed or timed out. */
 export function hasFailed({ status }: Result): boolean {
   return status === "failed" || status === "timed_out";
+}
+
+/** Returns the fields of a result, or their redacted form. */
+export function fieldsOf(result: Result | undefined, isRedacted = false): ValueMap {
+  const { fields = {}, secretFields = [] } = result ?? {};
+  if (!isRedacted || secretFields.length === 0) return fields;
+  return mapValues(fields, (value, name) => secretFields.includes(name) ? redactAll(value) : value);
 }
 
 /** Builds the `register` value of a task, or the combined value for all tasks of a destiny. */
@@ -55,7 +67,8 @@ export function registerOf(results: readonly Result[], fields: ValueMap = {}): V
 export class Results {
   readonly #all = new Map<Entry, Map<string, Result[]>>();
   /** Caches the `registers` maps, because every host may read the results of all hosts. */
-  readonly #bySid = new Map<Entry, ValueMap>();
+  readonly #bySid = new Map<Entry, Value>();
+  readonly #redactedBySid = new Map<Entry, Value>();
 
   add(leaf: Entry, sid: string, result: Result): void {
     const hosts = this.#all.get(leaf) ?? new Map<string, Result[]>();
@@ -74,6 +87,7 @@ export class Results {
   #invalidate(leaf: Entry): void {
     for (let entry: Entry | undefined = leaf; entry; entry = entry.parent) {
       this.#bySid.delete(entry);
+      this.#redactedBySid.delete(entry);
     }
   }
 
@@ -90,34 +104,47 @@ export class Results {
   }
 
   /** Returns `register.NAME` for a host. */
-  own({ task: { action, loop }, leaves }: Entry, sid: string): Value {
+  own({ task: { action, loop }, leaves }: Entry, sid: string, isRedacted = false): Value {
     const results = this.of(leaves, sid);
-    if (loop !== undefined) return results.map((each) => registerOf([each], each.fields));
-    if (action.kind !== "apply") return registerOf(results, results[0]?.fields);
+    if (loop !== undefined) {
+      return results.map((each) => registerOf([each], fieldsOf(each, isRedacted)));
+    }
+    if (action.kind !== "apply") return registerOf(results, fieldsOf(results[0], isRedacted));
     const defaults = [...action.destiny?.output ?? []].flatMap(([name, field]) =>
-      field.default === undefined ? [] : [[name, field.default]]
+      field.default === undefined
+        ? []
+        : [[name, isRedacted && field.isSecret ? redactAll(field.default) : field.default]]
     );
     return registerOf(
       results,
       Object.fromEntries([
         ...defaults,
-        ...results.flatMap(({ output = {} }) => Object.entries(output)),
+        ...results.flatMap(({ output = {}, redactedOutput = output }) =>
+          Object.entries(isRedacted ? redactedOutput : output)
+        ),
       ]),
     );
   }
 
   /** Returns `registers.NAME`: the results by SID, for the hosts that did not skip the task. */
-  bySid(entry: Entry): Value {
-    if (entry.isOnKeeper) return this.own(entry, KEEPER);
-    const map = this.#bySid.get(entry) ??
-      Object.fromEntries(this.#sidsOf(entry).map((sid) => [sid, this.own(entry, sid)]));
-    this.#bySid.set(entry, map);
+  bySid(entry: Entry, isRedacted = false): Value {
+    if (entry.isOnKeeper) return this.own(entry, KEEPER, isRedacted);
+    const cache = isRedacted ? this.#redactedBySid : this.#bySid;
+    const known = cache.get(entry);
+    if (known !== undefined) return known;
+    const made = Object.fromEntries(
+      this.#sidsOf(entry).map((sid) => [sid, this.own(entry, sid, isRedacted)]),
+    );
+    // Without secrets both forms are one object, which every host can compare at once.
+    const plain = isRedacted ? this.bySid(entry) : made;
+    const map = hasSecret(plain, made) ? made : plain;
+    cache.set(entry, map);
     return map;
   }
 
   /** Returns `register.NAME` for state changes: the result of the last host that ran the task. */
-  last(entry: Entry): Value {
-    return this.own(entry, this.#sidsOf(entry).at(-1) ?? KEEPER);
+  last(entry: Entry, isRedacted = false): Value {
+    return this.own(entry, this.#sidsOf(entry).at(-1) ?? KEEPER, isRedacted);
   }
 
   #sidsOf({ leaves }: Entry): string[] {

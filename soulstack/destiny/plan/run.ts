@@ -15,6 +15,7 @@ import type { Value, ValueMap } from "../../../lib/lang/template/values.ts";
 import type { TaskEvent, TaskProgress } from "../../../proto/gen/soul/keeper_pb.ts";
 import { type Finding, findingsOf, SourceError } from "../finding.ts";
 import type { Reference } from "../input/references.ts";
+import type { Path } from "../redaction.ts";
 import { type Batch, batchesOf } from "./batches.ts";
 import { type CommandOutput, commandOutputOf } from "./command_output.ts";
 import { HostProgress, type HostRequest, INHERITED, type RunContext } from "./host_progress.ts";
@@ -46,6 +47,8 @@ export type RunAction =
     readonly kind: "commit";
     readonly state: ValueMap | undefined;
     readonly references?: readonly Reference[];
+    /** The secret parts of the state, if it has any. The caller stores them with it. */
+    readonly secretPaths?: readonly Path[];
   }
   /** `faults` lists run-level errors, such as an invalid state. Task errors are in the reports. */
   | {
@@ -330,8 +333,14 @@ export class Run {
     const faults = findingsAboutSkipped(skipped, this.plan);
     if (faults.length > 0 && !this.plan.isDry) return { kind: "lock", faults, journal: "open" };
     try {
-      const { value: state, references = [] } = finalState(this.#view, this.#order.input) ?? {};
-      return { kind: "commit", state, ...references.length > 0 && { references } };
+      const { value: state, references = [], secretPaths = [] } =
+        finalState(this.#view, this.#order.input) ?? {};
+      return {
+        kind: "commit",
+        state,
+        ...references.length > 0 && { references },
+        ...secretPaths.length > 0 && { secretPaths },
+      };
     } catch (error) {
       return { kind: "lock", faults: masked(findingsOf(error), this.plan.secrets) };
     }

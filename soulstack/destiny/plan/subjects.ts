@@ -2,18 +2,21 @@
 
 /**
  * Renders the subject of a task: the path, unit or command that it acts on. Subjects are rendered
- * without task results, so that they are known before a run and stay the same throughout it.
+ * without task results, so that they are known before a run and stay the same throughout it. A subject
+ * is identified by its redacted form, and shown with secrets masked.
  *
  * @module
  */
 
-import { REDACTED } from "../../../lib/base/redact.ts";
 import { isMap, type Value, type ValueMap } from "../../../lib/lang/template/values.ts";
 import { type Cell, type Cells, renderCell, renderCells } from "../expression/cell.ts";
+import { redactCell, redactCells } from "../expression/redact_cell.ts";
 import type { Scope } from "../expression/scope.ts";
 import { Findings } from "../finding.ts";
 import { maskCommand } from "../mask.ts";
 import { memoize } from "../memoize.ts";
+import { mapValues } from "../input/merge.ts";
+import { hasSecret, partOf } from "../redaction.ts";
 import { mapOf, showValue, textsOf } from "../value.ts";
 import { shortHash } from "./fingerprint.ts";
 import { type Subject, WHOLE_RUN } from "./journal_entry.ts";
@@ -76,6 +79,16 @@ function textOf(module: string, params: ValueMap): string {
   return [...variables, command].join(" ");
 }
 
+/** The adapter for Ansible's modules has their parameters in `args`. */
+function selectCall(leaf: Entry, values: ValueMap): [module: string, params: ValueMap] {
+  const { args = null, module } = values;
+  if (!isMap(args) || typeof module !== "string") return [moduleOf(leaf), values];
+  return [
+    `${module} ${wordsOf(args["state"])}`,
+    Object.fromEntries(selectNaming(Object.entries(args))),
+  ];
+}
+
 function shorten(text: string): string {
   const line = text.replace(/[\s\p{Cc}]+/gu, " ").trim();
   return (line.length > MAX_TEXT_LENGTH ? `${line.slice(0, MAX_TEXT_LENGTH)}…` : line)
@@ -109,7 +122,8 @@ export class Subjects {
   readonly #hash = memoize(MAX_CACHED_TEXTS, shortHash);
   readonly #show = memoize(MAX_CACHED_TEXTS, (text) => shorten(maskCommand(text)));
 
-  constructor(run: View) {
+  /** With `isFormer`, the hashes are those of 0.7.0 and earlier. */
+  constructor(run: View, readonly isFormer = false) {
     [this.#run, this.#view] = [run, new View(run.plan)];
   }
 
@@ -156,15 +170,25 @@ export class Subjects {
       ? action.params.get("vars")
       : undefined;
     const isKnown = cell && scope && !READS_RUN.test(showValue(cell.node.value));
-    const vars = isKnown &&
-      new Findings().attempt(() => withoutTraits(mapOf(renderCell(cell, scope)), cell, scope));
-    const { secrets } = this.#view.plan;
-    const identity = replaceWord(secrets.mask(showValue(secrets.maskValue(vars || {}))), sid, "\0");
+    const vars = isKnown && new Findings().attempt(() => {
+      const all = renderCell(cell, scope);
+      const redacted = this.isFormer
+        ? this.#view.plan.secrets.maskValue(all)
+        : redactCell(cell, scope, all);
+      return mapValues(withoutTraits(mapOf(all), cell, scope), (_, name) => partOf(redacted, name));
+    });
+    const identity = this.#identityOf(vars || {}, sid);
     const hash = this.#hash(subject.hash + identity);
     const generic = this.#hash(
       (subject.generic ?? subject.hash) + this.#withoutStateValues(identity),
     );
     return { ...subject, hash, base: subject.hash, ...generic !== hash && { generic } };
+  }
+
+  /** Without the host's name, the same work has one ID on all hosts. */
+  #identityOf(redacted: Value, sid: string): string {
+    const text = showValue(redacted);
+    return replaceWord(this.isFormer ? this.#view.plan.secrets.mask(text) : text, sid, "\0");
   }
 
   #withoutStateValues(identity: string): string {
@@ -181,7 +205,7 @@ export class Subjects {
     return new Findings().attempt(() =>
       this.#view.listAllItems(leaf, sid).slice(0, maxItems).map((
         { label = "", scope },
-      ): [string, Subject] => [label, this.#make(leaf, written, renderCells(cells, scope), sid)])
+      ): [string, Subject] => [label, this.#make(leaf, { cells, written }, scope, sid)])
     ) ?? [["", { text: moduleOf(leaf), hash: written, written, isPartial: true }]];
   }
 
@@ -213,33 +237,29 @@ export class Subjects {
     }
     const { registers, scopeOf } = this.#view.plan;
     const isOfRun = leaf.registers === registers && !loop && cells.values().every(isSameEverywhere);
-    const values = isConstant || isOfRun
-      ? new Findings().attempt(() => renderCells(cells, scopeOf(KEEPER)))
+    const fixed = isConstant || isOfRun
+      ? new Findings().attempt(() => this.#make(leaf, { cells, written }, scopeOf(KEEPER), KEEPER))
       : undefined;
-    return { cells, written, ...values && { fixed: this.#make(leaf, written, values, KEEPER) } };
+    return { cells, written, ...fixed && { fixed } };
   }
 
-  #make(leaf: Entry, written: string, rendered: ValueMap, sid: string): Subject {
+  #make(leaf: Entry, { cells, written }: Naming, scope: Scope, sid: string): Subject {
     const { secrets } = this.#view.plan;
+    const rendered = renderCells(cells, scope);
     const masked = mapOf(secrets.maskValue(rendered));
-    // The adapter for Ansible's modules has their parameters in `args`.
-    const { args = null, module: adapted } = masked;
-    const [module, params] = isMap(args) && typeof adapted === "string"
-      ? [
-        `${adapted} ${wordsOf(args["state"])}`,
-        Object.fromEntries(selectNaming(Object.entries(args))),
-      ]
-      : [moduleOf(leaf), masked];
+    const [module, params] = selectCall(
+      leaf,
+      this.isFormer ? masked : redactCells(cells, scope, rendered),
+    );
     const fields = Object.keys(params).sort().map((key) => [key, params[key] ?? null]);
-    // Without the host's name, the same work has one ID on all hosts.
-    const identity = replaceWord(secrets.mask(showValue([module, fields])), sid, "\0");
+    const identity = this.#identityOf([module, fields], sid);
     const generic = this.#withoutStateValues(identity);
     return {
-      text: this.#show(secrets.mask(textOf(module, params))),
+      text: this.#show(secrets.mask(textOf(...selectCall(leaf, masked)))),
       hash: this.#hash(identity),
       written,
       ...generic !== identity && { generic: this.#hash(generic) },
-      ...identity.includes(REDACTED) && { isPartial: true },
+      ...hasSecret(selectCall(leaf, rendered), [module, params]) && { isPartial: true },
     };
   }
 }

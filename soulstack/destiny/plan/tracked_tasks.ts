@@ -300,7 +300,12 @@ export class TrackedTasks {
     );
     return new Map([...Map.groupBy(applications, destinyOf).values()].flatMap((siblings) => {
       const identities = identifyValues(
-        siblings.map((each) => ({ ...view.knownInputOf(each, sid), "": each.task.name })),
+        siblings.map((each) => {
+          const [{ value, redacted }, name] = [view.knownInputOf(each, sid), {
+            "": each.task.name,
+          }];
+          return { value: { ...value, ...name }, redacted: { ...redacted, ...name } };
+        }),
         plan.secrets,
       );
       return siblings.map((each, index) => [each, identities[index]] as const);

@@ -8,15 +8,17 @@
  */
 
 import { isList, type Value, type ValueMap } from "../../../lib/lang/template/values.ts";
-import { type Cell, renderCell, renderCells, renderItems } from "../expression/cell.ts";
+import { type Cell, renderCell, renderCells } from "../expression/cell.ts";
 import { evaluateCondition, type Expression } from "../expression/expression.ts";
 import type { Read } from "../expression/parse.ts";
-import { extend, lazyMap, type Scope, valueIn } from "../expression/scope.ts";
+import { bindItems, type BoundItem, redactCell, redactCells } from "../expression/redact_cell.ts";
+import { bindSecret, extend, lazyMap, type Scope, valueIn } from "../expression/scope.ts";
 import { Findings, sourceError, suggest } from "../finding.ts";
 import { checkInput } from "../input/check.ts";
+import { redactInput } from "../input/redact_input.ts";
 import { MAX_TASKS } from "../source/tasks.ts";
 import { fieldOf, mapOf, textsOf } from "../value.ts";
-import { identifyValues, type Identity } from "./fingerprint.ts";
+import { type Identified, identifyValues, type Identity } from "./fingerprint.ts";
 import { chainBelow, chainOf, type Entry } from "./outline.ts";
 import { lazyCells, type Plan, resolveVaultScope, withFileVars } from "./plan.ts";
 import { Results } from "./results.ts";
@@ -49,13 +51,17 @@ function dependsOnResults({ task: { when, where, on } }: Entry): boolean {
 /** An item of a task with `no_log` may hold undeclared secrets, so only its name identifies it. */
 function identitiesOf(
   { task: { action } }: Entry,
-  items: ReturnType<typeof renderItems>,
+  items: readonly BoundItem[],
   { secrets }: Scope,
 ): Identity[] {
   const isUnlogged = action.kind === "module" && action.isUnlogged;
   const publicPartOf = (item: Value) => isUnlogged ? fieldOf(item, "name") ?? null : item;
   return identifyValues(
-    items.map(([key, item]) => typeof key === "string" ? key : publicPartOf(item)),
+    items.map(({ key, value, index, item }) =>
+      typeof key === "string"
+        ? { value: key, redacted: index(undefined, true) }
+        : { value: publicPartOf(value), redacted: publicPartOf(item(undefined, true)) }
+    ),
     secrets,
   );
 }
@@ -86,18 +92,27 @@ export class View {
   }
 
   /** Returns the input of an `apply`, with null for the fields that cannot be rendered yet. */
-  knownInputOf(entry: Entry, sid: string): ValueMap {
+  knownInputOf(entry: Entry, sid: string): Identified<ValueMap> {
     const { action } = entry.task;
-    const render = (cell: Cell) =>
-      new Findings().attempt(() => renderCell(cell, overHosts(this.#scopeOf(entry, sid)))) ?? null;
-    const cells = action.kind === "apply" ? [...action.input] : [];
-    return Object.fromEntries(cells.map(([name, cell]) => [name, render(cell)]));
+    const [value, redacted]: [Record<string, Value>, Record<string, Value>] = [{}, {}];
+    if (action.kind !== "apply") return { value, redacted };
+    for (const [name, cell] of action.input) {
+      [value[name], redacted[name]] = new Findings().attempt((): [Value, Value] => {
+        const scope = overHosts(this.#scopeOf(entry, sid));
+        const rendered = renderCell(cell, scope);
+        return [rendered, redactCell(cell, scope, rendered)];
+      }) ?? [null, null];
+    }
+    return {
+      value,
+      redacted: redactInput(action.destiny?.input ?? new Map(), value, value, redacted),
+    };
   }
 
   /** Identifies all items of a loop, whatever its conditions. */
   identifyItems(entry: Entry, sid: string): Identity[] {
     const [{ loop }, scope] = [entry.task, this.#scopeOf(entry, sid)];
-    return loop ? identitiesOf(entry, renderItems(loop.items, overHosts(scope)), scope) : [];
+    return loop ? identitiesOf(entry, bindItems(loop.items, overHosts(scope)), scope) : [];
   }
 
   /** Whether `run_once` has chosen another host for a task. */
@@ -178,7 +193,7 @@ export class View {
   listAllItems(entry: Entry, sid: string): Iteration[] {
     const [{ loop }, scope] = [entry.task, this.#scopeOf(entry, sid)];
     if (loop === undefined) return [{ scope }];
-    const items = renderItems(loop.items, overHosts(scope));
+    const items = bindItems(loop.items, overHosts(scope));
     if (items.length > MAX_TASKS) {
       throw sourceError(
         loop.items.node.place,
@@ -187,9 +202,9 @@ export class View {
       );
     }
     let identities: Identity[] | undefined;
-    return items.map(([index, item], position) => ({
+    return items.map(({ key, index, item }, position) => ({
       item: () => (identities ??= identitiesOf(entry, items, scope))[position] as Identity,
-      label: String(index),
+      label: String(key),
       scope: this.#scopeOf(entry, sid, {
         [loop.as]: item,
         ...loop.indexAs && { [loop.indexAs]: index },
@@ -201,10 +216,12 @@ export class View {
   topOf(sid: string): Scope {
     const { registers, what, scopeOf } = this.plan;
     const scope = extend(scopeOf(sid), {
-      register: viewOf(registers, (each) => this.results.own(each, sid)),
+      register: viewOf(registers, (each, isRedacted) => this.results.own(each, sid, isRedacted)),
     });
     return "scenario" in what
-      ? extend(scope, { registers: viewOf(registers, (each) => this.results.bySid(each)) })
+      ? extend(scope, {
+        registers: viewOf(registers, (each, isRedacted) => this.results.bySid(each, isRedacted)),
+      })
       : scope;
   }
 
@@ -249,7 +266,7 @@ export class View {
     return covens.every((coven) => isList(carried) && carried.includes(coven));
   }
 
-  #scopeOf(entry: Entry, sid: string, item: ValueMap = {}): Scope {
+  #scopeOf(entry: Entry, sid: string, item: Scope["values"] = {}): Scope {
     const outer = (this.#adjustments.get(entry)?.get(sid) ?? []).reduce(
       (scope, adjust) => adjust(scope, sid),
       extend(this.#around(entry, sid), item),
@@ -258,13 +275,14 @@ export class View {
     if (vars.size === 0) return outer;
     const own = lazyCells(vars, () => outer);
     return extend(outer, {
-      vars: (keys) => ({
+      vars: (keys, isRedacted) => ({
         ...mapOf(valueIn(
           outer,
           "vars",
           keys?.filter((key) => !vars.has(key)),
+          isRedacted,
         )),
-        ...own(keys),
+        ...own(keys, isRedacted),
       }),
     });
   }
@@ -281,14 +299,14 @@ export class View {
     scope = this.#scopeOf(parent, sid);
     const { action, node: { place } } = parent.task;
     if (action.kind === "apply" && action.destiny !== undefined) {
+      const [{ input: contract }, outer] = [action.destiny, overHosts(scope)];
+      const given = renderCells(action.input, outer);
+      const input = checkInput(contract, given, { scope, place, origin: "made" });
+      const redacted = redactInput(contract, input, given, redactCells(action.input, outer, given));
       const values = {
-        input: checkInput(action.destiny.input, renderCells(action.input, overHosts(scope)), {
-          scope,
-          place,
-          origin: "made",
-        }),
+        input: bindSecret(input, () => redacted),
         soulprint: valueIn(scope, "soulprint", ["self"]),
-        register: viewOf(registers, (each) => this.results.own(each, sid)),
+        register: viewOf(registers, (each, isRedacted) => this.results.own(each, sid, isRedacted)),
       };
       // The default scope of a destiny must not widen the scope of the service.
       const name = String(fieldOf(valueIn(scope, "incarnation"), "name"));
@@ -304,10 +322,10 @@ export class View {
 /** Exposes registers to expressions as a lazy map. */
 export function viewOf(
   registers: Entry["registers"],
-  read: (entry: Entry) => ValueMap[string],
+  read: (entry: Entry, isRedacted?: boolean) => ValueMap[string],
 ): ReturnType<typeof lazyMap> {
-  return lazyMap(() => registers.keys(), (name) => {
+  return lazyMap(() => registers.keys(), (name, isRedacted) => {
     const entry = registers.get(name);
-    return entry && read(entry);
+    return entry && read(entry, isRedacted);
   });
 }

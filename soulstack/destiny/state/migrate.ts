@@ -11,6 +11,7 @@ import type { ValueMap } from "../../../lib/lang/template/values.ts";
 import { type Cell, renderCell, renderItems } from "../expression/cell.ts";
 import { extend, type Scope } from "../expression/scope.ts";
 import { findingsOf, SourceError, sourceError } from "../finding.ts";
+import { moveSecretPaths } from "../redaction.ts";
 import { Secrets } from "../secrets.ts";
 import type { ServiceDefinition } from "../source/definition.ts";
 import type { Transform } from "../source/migrations.ts";
@@ -43,7 +44,8 @@ export function migrateState(
       }
     }
     service.checkState(state.value);
-    return state;
+    const secretPaths = moveSecretPaths(before.value, before.secretPaths ?? [], state.value);
+    return { ...state, ...secretPaths.length > 0 && { secretPaths } };
   } catch (error) {
     throw new SourceError(
       findingsOf(error).map((finding) => ({

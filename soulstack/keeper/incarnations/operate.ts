@@ -37,7 +37,7 @@ async function buildRunSpec(
   input: object,
   isDry = false,
 ): Promise<StoredRunSpec> {
-  const { name, service, ref, spec, state, references, hidden } = incarnation;
+  const { name, service, ref, spec, state, references, secretPaths, hidden } = incarnation;
   const version = incarnation.state_schema_version;
   const pin = await catalogue.pinService(service, ref);
   const { stateVersion } = await catalogue.service(pin);
@@ -51,7 +51,7 @@ async function buildRunSpec(
     pin,
     isDry,
     input: input as JsonObject,
-    operation: { name, scenario, spec, state, references, hidden },
+    operation: { name, scenario, spec, state, references, secretPaths, hidden },
     hosts: await listMembers(sql, name),
     nowMs: Date.now(),
   };

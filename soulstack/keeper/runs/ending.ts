@@ -59,7 +59,7 @@ export async function commitState(
     `${run.incarnation} state`,
     toJson(state.value) as JsonObject,
     secrets,
-    state.references,
+    state,
   );
   const isMigration = run.kind === "upgrade";
   await sql`
@@ -271,7 +271,11 @@ export function endRun(
     else if (kind === "destroy" && reason === null) {
       await sql`delete from incarnations where name = ${incarnation} and last_run = ${run}`;
     } else if (ending.kind === "commit" && ending.state !== undefined) {
-      const state = { value: ending.state, references: ending.references ?? [] };
+      const state = {
+        value: ending.state,
+        references: ending.references ?? [],
+        secretPaths: ending.secretPaths,
+      };
       await recordCompleteRun(sql, seal, row, state, ending.secrets);
       await commitState(sql, seal, row, state, ending.secrets);
     } else if (holds) await endPartialRun(sql, seal, row, ending, hosts);

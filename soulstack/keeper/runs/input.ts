@@ -18,8 +18,8 @@ export function valuesOf(json: JsonObject): ValueMap {
   return mapOf(fromJson(json));
 }
 
-export function stateOf({ state, references }: Incarnation): Traced {
-  return { value: valuesOf(state), references };
+export function stateOf({ state, references, secretPaths }: Incarnation): Traced {
+  return { value: valuesOf(state), references, secretPaths };
 }
 
 export function storedInputOf({ appliedInput, newerState }: Incarnation): StoredInput {

@@ -11,6 +11,7 @@ import type { JsonObject } from "@bufbuild/protobuf";
 import { suggest } from "../../destiny/finding.ts";
 import { membersOf, type RunSpec } from "../../destiny/plan/plan.ts";
 import { parseTags } from "../../destiny/plan/tags.ts";
+import { findSecretPaths } from "../../destiny/redaction.ts";
 import type { Secrets } from "../../destiny/secrets.ts";
 import type { ServiceDefinition } from "../../destiny/source/definition.ts";
 import type { Scenario } from "../../destiny/source/scenario.ts";
@@ -30,6 +31,7 @@ export interface StoredRunSpec {
   readonly operation?: Pick<Incarnation, "name" | "spec" | "state" | "hidden"> & {
     readonly scenario: string;
     readonly references?: Incarnation["references"];
+    readonly secretPaths?: Incarnation["secretPaths"];
   };
   /** Set for an errand, which has no sources and therefore an empty `pin`. */
   readonly errand?: Errand;
@@ -87,6 +89,8 @@ export async function loadRunSpec(
       incarnation: { name: operation.name, ref: pin.ref, spec: valueOf(operation.spec) },
       state: valueOf(operation.state),
       references: operation.references,
+      secretPaths: operation.secretPaths ??
+        findSecretPaths(valueOf(operation.state), operation.hidden),
     }));
   return {
     unit: "scenario" in what ? what.scenario : what,

@@ -8,8 +8,9 @@
  */
 
 import type { JsonObject } from "@bufbuild/protobuf";
+import { findSecretPaths, type Path } from "../../destiny/redaction.ts";
 import type { Secrets } from "../../destiny/secrets.ts";
-import { type Reference, withReferences } from "../../destiny/input/references.ts";
+import { type Reference, type Traced, withReferences } from "../../destiny/input/references.ts";
 import { fromJson, mapOf, toJson } from "../../destiny/value.ts";
 import { problem } from "../problem.ts";
 import type { Seal } from "../ledger/seal.ts";
@@ -60,6 +61,8 @@ export interface Incarnation {
   readonly state: JsonObject;
   /** The values of the state that came from a `vault:` reference. */
   readonly references: readonly Reference[];
+  /** The parts of `state` that come from secrets. */
+  readonly secretPaths: readonly Path[];
   /** The input of the last run that converged the hosts. */
   readonly appliedInput: JsonObject;
   /** The fields of the state that other runs have changed since. */
@@ -68,12 +71,20 @@ export interface Incarnation {
   readonly hidden: string[];
 }
 
-type Row = Omit<Incarnation, "references" | "appliedInput" | "newerState" | "hidden"> & {
-  readonly newer_state: string[] | null;
-  readonly applied_input: JsonObject | null;
-} & Record<`sealed_${"spec" | "state" | "input"}`, string | null>;
+type Row =
+  & Omit<Incarnation, "references" | "secretPaths" | "appliedInput" | "newerState" | "hidden">
+  & {
+    readonly newer_state: string[] | null;
+    readonly applied_input: JsonObject | null;
+  }
+  & Record<`sealed_${"spec" | "state" | "input"}`, string | null>;
 
-type Concealed = { value: JsonObject; hidden: string[]; references?: readonly Reference[] };
+type Concealed = {
+  value: JsonObject;
+  hidden: string[];
+  references?: readonly Reference[];
+  secretPaths?: readonly Path[];
+};
 
 /** Returns a copy of the value with secrets masked. */
 export function maskedCopy(value: JsonObject, secrets: Secrets): JsonObject {
@@ -96,16 +107,23 @@ export function conceal(
   owner: `${string} ${"spec" | "state" | "applied input"}`,
   value: JsonObject,
   secrets: Secrets,
-  references: readonly Reference[] = [],
+  { references = [], secretPaths = [] }: Partial<Traced> = {},
 ): { shown: JsonObject; sealed: string | null } {
   const masked = mapOf(fromJson(maskedCopy(value, secrets)));
   const shown = toJson(withReferences({ value: masked, references })) as JsonObject;
-  if (JSON.stringify(shown) === JSON.stringify(value)) return { shown, sealed: null };
+  if (JSON.stringify(shown) === JSON.stringify(value) && secretPaths.length === 0) {
+    return { shown, sealed: null };
+  }
   return {
     shown,
     sealed: seal.closeJson(
       owner,
-      { value, hidden: secrets.listIn(fromJson(value)), references } satisfies Concealed,
+      {
+        value,
+        hidden: secrets.listIn(fromJson(value)),
+        references,
+        secretPaths,
+      } satisfies Concealed,
     ),
   };
 }
@@ -146,6 +164,7 @@ export async function getIncarnation(
     spec: spec.value,
     state: state.value,
     references: state.references ?? [],
+    secretPaths: state.secretPaths ?? findSecretPaths(mapOf(fromJson(state.value)), state.hidden),
     appliedInput: input.value,
     newerState: row.newer_state ?? Object.keys(state.value),
     hidden: [...spec.hidden, ...state.hidden, ...input.hidden],
