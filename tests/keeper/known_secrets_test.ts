@@ -52,6 +52,17 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
         tasks: [{ ...writeTask(file), tags: ["file"] }, { module: "core.noop.run", params: {} }],
       },
       destroy: { tasks: [{ module: "core.noop.run", params: {} }] },
+      store: {
+        input: INPUT,
+        tasks: [],
+        state_changes: ["word", "text"].map((set) => ({ set, value: `\${ input.${set} }` })),
+      },
+      copy: {
+        tasks: ["word", "text"].map((key) => ({
+          module: "core.file.present",
+          params: { path: `${folder}/${key}`, content: `\${ state.${key} }` },
+        })),
+      },
       other: { input: INPUT, tasks: [writeTask(file)] },
       fail: {
         input: INPUT,
@@ -168,6 +179,13 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
     assert.doesNotMatch(await dumpRows(stack), /MARKED/);
     Deno.writeTextFileSync(file, "edited\n");
     assert.match(await checkDiff(), /^-edited$/m);
+  });
+
+  await t.step("a later run knows which fields of the state are secret", async () => {
+    await succeeds(stack, run("store", { word: "shop", text: "shop" }));
+    await succeeds(stack, run("copy", {}));
+    const modeOf = (key: string) => (Deno.statSync(`${folder}/${key}`).mode ?? 0) & 0o777;
+    assert.deepEqual([modeOf("word"), modeOf("text")], [0o600, 0o644]);
   });
 
   await t.step("the migration removes only the diffs that may have a secret", async () => {
