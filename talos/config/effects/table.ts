@@ -339,13 +339,7 @@ KubeServiceAccountConfig: issuer accepted
 KubeStaticPodConfig: name pod`,
   ],
   // The host name is also the name of the etcd member.
-  [
-    { timing: "serviceRestart", restartsEtcdSince15: true },
-    `
-EtcdCAConfig: issuingCA acceptedCAs
-EtcdMemberConfig: image extraArgs advertisedSubnets listenSubnets
-HostnameConfig: auto hostname`,
-  ],
+  [{ timing: "serviceRestart", restartsEtcdSince15: true }, "HostnameConfig: auto hostname"],
   [
     { timing: "serviceRestart", impact: "kubelet" },
     `
