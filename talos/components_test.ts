@@ -11,6 +11,7 @@ import {
   StaticPodSpecSchema,
   StaticPodStatusSpecSchema,
 } from "../proto/gen/talos/resource/k8s_pb.ts";
+import { ConfigSpecSchema, ServiceSpecSpecSchema } from "../proto/gen/talos/resource/etcd_pb.ts";
 import { readComponents } from "./components.ts";
 import type { TalosSession } from "./session.ts";
 
@@ -42,7 +43,18 @@ function filesStatus(version: string) {
 
 const NODENAME = toBinary(NodenameSpecSchema, create(NodenameSpecSchema, { nodename: "n1" }));
 
+const ETCD_CONFIG = create(ConfigSpecSchema, {
+  image: "etcd:new",
+  extraArgs: { "kept": { values: ["1"] }, "raised": { values: ["2"] } },
+});
+const ETCD_SERVICE = create(ServiceSpecSpecSchema, {
+  image: "etcd:old",
+  args: ["--kept=1", "--raised=1"],
+});
+
 const RESOURCES = [
+  resource("EtcdConfigs", "etcd", "1", toBinary(ConfigSpecSchema, ETCD_CONFIG)),
+  resource("EtcdServiceSpecs", "etcd", "1", toBinary(ServiceSpecSpecSchema, ETCD_SERVICE)),
   resource("Nodenames", "nodename", "1", NODENAME),
   resource("APIServerConfigs", "final-kube-apiserver", "3"),
   resource("APIServerConfigs", "kube-apiserver", "2"),
@@ -119,4 +131,13 @@ Deno.test("readComponents() accepts a type that Talos lacks, but no failed call"
     StaticPods: new CodedError("permissionDenied", "not authorized"),
   });
   await rejects(readComponents(refusing.state, true, DEADLINE), /not authorized/);
+});
+
+Deno.test("readComponents() names the settings that etcd lacks, on a Talos that reports them", async () => {
+  const read = async (failures = {}) =>
+    (await readComponents(machineWith(failures).state, true, DEADLINE)).etcdProcess
+      ?.missingSettings;
+  deepStrictEqual(await read(), ["its image", "--raised"]);
+  const unknownType = new CodedError("permissionDenied", "resource type is not supported");
+  deepStrictEqual(await read({ EtcdServiceSpecs: unknownType }), undefined);
 });

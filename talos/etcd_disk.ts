@@ -17,7 +17,7 @@ import type { MembershipStatusSpec } from "../proto/gen/talos/resource/etcd_pb.t
 import type { TalosApi } from "./api.ts";
 import type { ClearedTarget, TalosTarget } from "./target.ts";
 import type { OpenDedicatedSession } from "./dedicated_session.ts";
-import { readMembership } from "./etcd_lifecycle.ts";
+import { readMembershipStatus } from "./etcd_membership_status.ts";
 import { readAlarms } from "./etcd_upkeep.ts";
 import { clusterVolumes } from "./volumes.ts";
 
@@ -93,7 +93,7 @@ export function createEtcdDiskApi(
       const [version, services, membership] = await Promise.all([
         session.machine.version({}, deadline),
         session.machine.serviceList({}, deadline),
-        readMembership(session.state, deadline),
+        readMembershipStatus(session.state, deadline),
       ]);
       const known = {
         talosVersion: version.messages[0]?.version?.tag,
@@ -121,7 +121,7 @@ export function createEtcdDiskApi(
       await session.machine.bootstrap({ recoverEtcd: true }, { signal, timeoutMs });
       if (await waitUntilStarted(() => talos.hasEtcdData(target, { signal }), signal)) return;
       // Talos accepts the request before it reads the snapshot.
-      const { error = "" } = await readMembership(session.state, { signal, timeoutMs }) ?? {};
+      const { error = "" } = await readMembershipStatus(session.state, { signal, timeoutMs }) ?? {};
       if (error === "") return;
       throw new CodedError("unavailable", `etcd has not started from the snapshot yet: ${error}`);
     },

@@ -4,7 +4,7 @@
 
 import type { ServiceInfo } from "../proto/gen/talos/machine_pb.ts";
 import type { Deadline } from "./components.ts";
-import { readMembership } from "./etcd_lifecycle.ts";
+import { readMembershipStatus } from "./etcd_membership_status.ts";
 import type { TalosSession } from "./session.ts";
 
 /** A service that is not up. */
@@ -34,6 +34,6 @@ export async function readPendingServices(
   const pending = services.filter((service) => !isUp(service))
     .map(({ id, state, events }) => ({ id, message: events?.events.at(-1)?.msg || state }));
   if (services.some(({ id }) => id === "etcd")) return pending;
-  const { error = "" } = await readMembership(state, deadline) ?? {};
+  const { error = "" } = await readMembershipStatus(state, deadline) ?? {};
   return error === "" ? pending : [...pending, { id: "etcd", message: error }];
 }

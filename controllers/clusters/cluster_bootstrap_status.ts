@@ -44,6 +44,7 @@ import { sizeOf } from "../../resources/cluster/set_allocation.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { BackupReason } from "../../resources/reasons/backup.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
+import { isUnknownTalos } from "../../resources/talos/minors.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import type { TalosApi } from "../../talos/api.ts";
@@ -107,6 +108,10 @@ const REQUEUE_MS = 2_000;
 
 /** The timeout of every call except the upload of a backup, in ms. */
 const START_MS = 2 * 60_000;
+
+/** This restore wipes nothing, so it is tried on any Talos. It also ends after the user's own. */
+const ON_UNKNOWN_TALOS = "; this release of Batuta does not know its Talos, so if etcd does not " +
+  'start, run "talosctl bootstrap --recover-from SNAPSHOT" on that machine';
 
 /** Creates the controller that bootstraps etcd. */
 export function clusterBootstrapStatusController(
@@ -299,7 +304,8 @@ export function planClusterBootstrapStatus(
       ...writtenFor([chosen], { bootstrapped: false }),
       action: { kind: "restore", target },
       waiting: BackupReason.EtcdRestoreInProgress(
-        `etcd is starting from backup ${backup} on machine ${chosen}`,
+        `etcd is starting from backup ${backup} on machine ${chosen}` +
+          (isUnknownTalos(cluster.spec.talosVersion) ? ON_UNKNOWN_TALOS : ""),
       ),
       retryAfterMs: REQUEUE_MS,
     };

@@ -12,7 +12,7 @@ import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { RotateTalosCA } from "../../resources/rotation/rotation.ts";
 import { LAST_KNOWN_MINOR } from "../../resources/talos/minors.ts";
 import { type BackupSite, startBackupSite } from "../support/backup_site.ts";
-import { CLUSTER, isReady } from "../support/emulated_cluster.ts";
+import { CLUSTER } from "../support/emulated_cluster.ts";
 import { fullTest } from "../support/full_tier.ts";
 import { listResources } from "../support/server_process.ts";
 import { mark, names, recovers, restoresByNewSet, restoresInPlace } from "./restore_steps.ts";
@@ -35,7 +35,10 @@ async function backUpAndRestore(site: BackupSite): Promise<void> {
   mark(site, true);
   await site.run(0, "backup create");
   await restoresInPlace(site);
-  await site.until("the cluster is ready", () => isReady(site.server.state));
+  await site.until(
+    "the control planes are ready",
+    () => site.controlPlanes.every((machine) => machine.view().isReady),
+  );
 }
 
 async function setEtcdFlag({ server, controlPlanes }: BackupSite, flag: string): Promise<void> {
@@ -102,7 +105,7 @@ fullTest("etcd is restored while the control planes run Talos 1.14 and 1.15", as
   });
   const listVersions = () => site.controlPlanes.map((machine) => machine.view().version);
   await site.run(0, "upgrade", "--talos", "1.15.0", "--yes", "--no-wait");
-  await site.until("a control plane reboots", () => countCalls(site, "Reboot").includes(1));
+  await site.until("a control plane boots the new Talos", () => listVersions().includes("v1.15.0"));
   await site.run(0, "rollout pause");
   await site.until(
     "it is upgraded",

@@ -34,7 +34,7 @@ import { differences } from "../../../talos/config/adoption/compare.ts";
 import { loadConfig } from "../../../talos/config/config_load.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { type ConfigAction, type ConfigStatusFacts, kept } from "../config_facts.ts";
-import { changedSettings } from "../../../talos/config/effects/settings.ts";
+import { changedSettings, onTalos } from "../../../talos/config/effects/settings.ts";
 import { redactedRunningText } from "../../config/config_text.ts";
 
 /** The running configuration of a machine, and how the generated one differs. */
@@ -90,8 +90,9 @@ export async function readRunningConfig(
     }
   }
   const { data, generationError } = config.spec;
+  const talosVersion = facts.status?.spec.talosVersion ?? "";
   const result = generationError === ""
-    ? await compare(talos, target, text, data, signal)
+    ? await compare(talos, target, { text, talosVersion }, data, signal)
     : { differences: [], reboots: false, error: generationError };
   const redacted = redactedRunningText(text, data);
   const check = create(ImportCheckSchema, { version: config.metadata.version, ...result });
@@ -101,7 +102,7 @@ export async function readRunningConfig(
 async function compare(
   talos: ImportPort,
   target: TalosTarget,
-  running: string,
+  { text: running, talosVersion }: { readonly text: string; readonly talosVersion: string },
   data: Uint8Array,
   signal: AbortSignal,
 ): Promise<Pick<ImportCheck, "differences" | "reboots" | "error">> {
@@ -110,7 +111,9 @@ async function compare(
     const paths = differences(loadConfig(generated), loadConfig(running));
     const more = paths.length > NAMED ? [`${paths.length - NAMED} more settings`] : [];
     const reboots = await talos.tryConfiguration(target, data, { signal }) === "reboots" ||
-      changedSettings(running, generated).some(({ effect }) => effect.reboot);
+      onTalos(changedSettings(running, generated), talosVersion).some(({ effect }) =>
+        effect.reboot
+      );
     return { differences: [...paths.slice(0, NAMED), ...more], reboots, error: "" };
   } catch (error) {
     // Up to Talos 1.12, a configuration that cannot be parsed has no error code.

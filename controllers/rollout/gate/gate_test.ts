@@ -108,6 +108,10 @@ Deno.test("no amount of time replaces missing evidence", () => {
     [mirror({ image: "api:v0" }), /apiserver has not restarted/],
     [{ readyz: { isReady: false, reason: "refused" } }, /fails \/readyz: refused/],
     [{ etcd: "not running" }, /etcd is not healthy/],
+    [
+      { components: { etcdProcess: { startedMs: 1, missingSettings: ["--data-dir"] } } },
+      /etcd has not restarted with --data-dir/,
+    ],
     [{ node: { renewTime: "frozen" } }, /has not renewed its node lease/],
     [{ node: { ready: "False", reason: "PLEG" } }, /node "n1" is not ready: PLEG/],
     [{ node: "no answer" }, /cannot be verified/],
@@ -121,6 +125,10 @@ Deno.test("a restart between two healthy observations starts the period again", 
     components: { kubelet: { startedMs, isHealthy: true } },
   });
   strictEqual(outcome((second) => kubelet(second < 20 ? 300 : 400)), 45);
+  const etcd = (second: number) => ({
+    components: { etcdProcess: { startedMs: second < 20 ? 300 : 400, missingSettings: [] } },
+  });
+  strictEqual(outcome(etcd), 45);
   const crashLoop = (second: number) => mirror({ instance: String(Math.floor(second / 20)) });
   match(String(outcome(crashLoop)), /stabilization period/);
 });

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Reads the resources in which Talos 1.15 and later reports the life cycle of etcd. @module */
+/** Reads the EtcdMembershipStatus of Talos 1.15 and later. @module */
 
 import {
   type MembershipStatusSpec,
@@ -9,7 +9,7 @@ import {
 import { type Deadline, findOnMachine, type ResourceSource, specOf } from "./components.ts";
 
 /** The state of a machine's membership; `undefined` on older Talos, and while etcd has no settings. */
-export async function readMembership(
+export async function readMembershipStatus(
   state: ResourceSource,
   deadline: Deadline,
 ): Promise<MembershipStatusSpec | undefined> {
