@@ -63,7 +63,7 @@ Deno.test("a journal of many hosts leaves the state as it is, and a damaged one 
   file.flush();
   assert.deepEqual((await open(home, { stateFile })).entries, many);
   assert.ok("service" in what);
-  assert.deepEqual(findState(stateFile, what.service, false)?.state, { v: 1n });
+  assert.deepEqual(findState(stateFile, what.service, false)?.state?.value, { v: 1n });
   writeState(stateFile, what.service, "one", {
     state: { value: { v: 2n }, references: [] },
     input: NO_INPUT,
