@@ -15,7 +15,7 @@ function valueError(name: string, value: string): string | undefined {
   if (name === "max-pods" && !/^[+-]?\d+$/.test(value)) {
     return `strconv.ParseInt: parsing "${value}": invalid syntax`;
   }
-  return name === "log-flush-frequency" && !/^(?:0|(?:[\d.]+(?:[nuµm]?s|[mh]))+)$/.test(value)
+  return name === "log-flush-frequency" && !/^(?:0|(?:[\d.]+(?:[nu\u00b5m]?s|[mh]))+)$/.test(value)
     ? `time: invalid duration "${value}"`
     : undefined;
 }
