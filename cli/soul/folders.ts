@@ -11,8 +11,9 @@ import { basename, dirname, isAbsolute, join, relative, resolve } from "node:pat
 import { formatError } from "../../lib/base/errors.ts";
 import { isRoot } from "../../soulstack/destiny/lint/lint.ts";
 import { listDependencies } from "../../soulstack/destiny/source/definition.ts";
-import { type Files, Sources } from "../../soulstack/destiny/source/sources.ts";
+import { type Files, Sources, UNREAD } from "../../soulstack/destiny/source/sources.ts";
 import {
+  isStaticFile,
   isStaticFolder,
   isTestWrapper,
   MANIFESTS,
@@ -78,18 +79,26 @@ class FolderReader {
           `Cannot read more than ${MAX_ENTRIES} files or ${MAX_TOTAL_MIB} MiB: pass the folder of the service or destiny, not a parent folder`,
         );
       }
-      if (name.startsWith(".") || name === "node_modules" || holdsSources && name === "tests") {
-        continue;
-      }
       const path = join(folder, name);
-      if (holdsSources && isStaticFolder(path, hasFile)) {
-        for (const [file, entry] of readStaticFolder(root, path)) this.files.set(file, entry);
-      } else if (isDirectory || isSymlink && findEntry(path)?.isDirectory) {
-        if (!isTestWrapper(path, hasFile)) this.read(path, [...way, real], root);
-      } else if (holdsSources && /\.(?:ya?ml|tmpl)$/.test(name)) {
-        this.files.set(path, this.#text(path));
+      const isFolder = isDirectory || isSymlink && findEntry(path)?.isDirectory === true;
+      const isSkipped = name.startsWith(".") || name === "node_modules" ||
+        holdsSources && name === "tests";
+      if (holdsSources && !isSkipped && isStaticFolder(path, hasFile)) {
+        this.#readStatic(root, path);
+      } else if (isSkipped || isFolder && isTestWrapper(path, hasFile)) {
+        if (holdsSources) this.files.set(isFolder ? `${path}/` : path, UNREAD);
+      } else if (isFolder) {
+        this.read(path, [...way, real], root);
+      } else if (holdsSources) {
+        if (/\.(?:ya?ml|tmpl)$/.test(name)) this.files.set(path, this.#text(path));
+        else if (isStaticFile(path, hasFile)) this.#readStatic(root, path);
+        else this.files.set(path, UNREAD);
       }
     }
+  }
+
+  #readStatic(root: string, path: string): void {
+    for (const [file, entry] of readStaticFolder(root, path)) this.files.set(file, entry);
   }
 
   #text(path: string): string | Error {

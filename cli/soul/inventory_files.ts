@@ -123,8 +123,12 @@ export function readInventory(
   { decrypt, projectFolder }: InventoryOptions = {},
 ): ReadInventory {
   const inventory = new Inventory();
+  const sourceFiles = new Map<string, string>();
   for (const file of sources.flatMap((path) => listFiles(path, (name) => !IGNORED.test(name)))) {
+    const known = inventory.hostNames.length;
     readInventoryFile(inventory, file, decrypt);
+    if (isStandardInput(file)) continue;
+    for (const name of inventory.hostNames.slice(known)) sourceFiles.set(name, resolve(file));
   }
   const roots = sources.filter((path) => path !== "-")
     .map((path) => findEntry(path)?.isDirectory ? path : dirname(path));
@@ -136,5 +140,5 @@ export function readInventory(
   if (read.hosts.length === 0) {
     throw invalid(`The inventory "${sources.join('", "')}" has no hosts`);
   }
-  return read;
+  return { ...read, forRoles: { ...read.forRoles, sourceFiles } };
 }

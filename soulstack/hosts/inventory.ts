@@ -85,6 +85,10 @@ export class Inventory {
   readonly #all = this.#group("all");
   readonly #ungrouped = this.#group("ungrouped");
 
+  get hostNames(): string[] {
+    return [...this.#hosts.keys()];
+  }
+
   get groupNames(): string[] {
     return [...this.#groups.keys()];
   }

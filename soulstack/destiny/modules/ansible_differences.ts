@@ -34,10 +34,16 @@ export interface TaskUse {
   readonly isUnprivileged: boolean;
 }
 
-/** Something that a role does. A `hostvar` is a variable of another host, or `*` for all. */
+/**
+ * Something that a role does. A `hostvar` is a variable of another host, or `*` for all. A `special`
+ * variable is one that Ansible sets, and that is not known to be equal. A `plugin` is a filter, test
+ * or action that reads the machine on which it runs.
+ */
 export type Use =
   | TaskUse
   | { readonly kind: "hostvar" | "variable" | "file" | "setting"; readonly name: string }
+  | { readonly kind: "special" | "sudo"; readonly name: string }
+  | { readonly kind: "plugin"; readonly name: string; readonly reads: string }
   | { readonly kind: "lookup"; readonly name: string; readonly term: string }
   | { readonly kind: "python"; readonly fault: string };
 
@@ -70,6 +76,21 @@ const IN_MEMORY = /^(?:set_fact|set_stats|include_vars|group_by)$/;
 const STAGING = /^(?:get_url|unarchive|tempfile|git)$/;
 const STAGING_HELP = /^(?:file|stat|find|slurp)$/;
 const NETWORK = /^(?:uri|wait_for)$/;
+
+/**
+ * The lookups that give the same on every machine. They read only their terms, the variables, the
+ * network, or files, and the agent checks each file. A collection's lookup also has its short name.
+ */
+const EQUAL_LOOKUPS: ReadonlySet<string> = new Set(
+  `csvfile dict file fileglob first_found indexed_items ini inventory_hostnames items list nested
+  random_choice sequence subelements template together unvault url varnames vars
+  community.general.cartesian community.general.collection_version
+  community.general.dependent community.general.dig
+  community.general.filetree community.general.flattened community.general.merge_variables
+  community.general.random_pet community.general.random_string community.general.random_words
+  ansible.utils.get_path ansible.utils.index_of ansible.utils.to_paths ansible.utils.validate`
+    .split(/\s+/).flatMap((name) => [name, name.replace(/.*\./, "")]),
+);
 
 function isOnControlNode({ delegate }: TaskUse): boolean {
   return delegate !== null && CONTROL_NODE.includes(delegate);
@@ -125,6 +146,13 @@ function judgeTask(use: TaskUse, on: Circumstances, hasStaged: boolean): Verdict
   return undefined;
 }
 
+function judgeSpecial(name: string): Verdict {
+  return [
+    "control_node",
+    `The variable "${name}" would describe the managed host's own Ansible, and not the control node's: pass the value in "vars"`,
+  ];
+}
+
 function judgeHostvar(name: string, { shared, withheld, computed }: Circumstances): Verdict {
   if (withheld.includes(name)) {
     return [
@@ -133,6 +161,7 @@ function judgeHostvar(name: string, { shared, withheld, computed }: Circumstance
     ];
   }
   if (shared.includes(name) || ADDRESS_VARIABLES.includes(name)) return undefined;
+  if (name === "inventory_dir" || name === "inventory_file") return judgeSpecial(name);
   if (name !== "*" && !name.startsWith("ansible_") && !computed.includes(name)) return undefined;
   const subject = name === "*" ? "all variables" : `the fact or result "${name}"`;
   return [
@@ -155,14 +184,22 @@ function judgeVariable(name: string, { missing, batchSize, playSize }: Circumsta
 }
 
 /** `term` is empty for an `env` lookup of a variable that is set. */
+function isEqualLookup(name: string, term: string, isLocal: boolean): boolean {
+  switch (name) {
+    case "env":
+      return isLocal && term === "";
+    case "password":
+      return term.startsWith("/dev/null") || isLocal && /^[/~]/.test(term);
+    case "pipe":
+    case "lines":
+      return isLocal || /^date\b[^;|&`$]*$/.test(term);
+    default:
+      return EQUAL_LOOKUPS.has(name) || isLocal && name !== "config";
+  }
+}
+
 function judgeLookup(name: string, term: string, { connection }: Circumstances): Verdict {
-  const isLocal = connection === "local";
-  const differs = name === "env"
-    ? !isLocal || term !== ""
-    : name === "password"
-    ? !term.startsWith("/dev/null") && !(isLocal && /^[/~]/.test(term))
-    : !isLocal && !/^date\b[^;|&`$]*$/.test(term);
-  if (!differs) return undefined;
+  if (isEqualLookup(name, term, connection === "local")) return undefined;
   return [
     "control_node",
     `The lookup "${name}" would not read from the control node, but from the managed host: pass the value in "vars"`,
@@ -179,6 +216,19 @@ function judge(use: Use, on: Circumstances, hasStaged: boolean): Verdict {
       return judgeVariable(use.name, on);
     case "lookup":
       return judgeLookup(use.name, use.term, on);
+    case "special":
+      return judgeSpecial(use.name);
+    case "sudo":
+      return [
+        "connection",
+        `An agent has no login user, so "${use.name}" would be undefined: give "ansible_user" in "vars", or as a trait`,
+      ];
+    case "plugin":
+      if (on.connection === "local") return undefined;
+      return [
+        "control_node",
+        `The plug-in function "${use.name}" would read the ${use.reads} of the managed host, and not of the control node: pass the value in "vars"`,
+      ];
     case "setting":
       return [
         "ansible_cfg",
@@ -190,7 +240,7 @@ function judge(use: Use, on: Circumstances, hasStaged: boolean): Verdict {
       if (/^[/~]/.test(use.name) && (hasStaged || on.connection === "local")) return undefined;
       return [
         "control_node",
-        `The host does not have "${use.name}" of the control node: commit it to files/, and name it there`,
+        `The host does not have "${use.name}" of the control node: commit it to files/, templates/ or vars/, and give its name in the role or in "vars"`,
       ];
   }
 }

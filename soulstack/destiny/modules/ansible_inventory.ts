@@ -30,6 +30,8 @@ export interface RoleInventory {
   /** In the order of their first mention. */
   readonly hosts: ReadonlyMap<string, InventoryVariables>;
   readonly groups: readonly InventoryGroup[];
+  /** The absolute path of the file that names each host first. */
+  readonly sourceFiles?: ReadonlyMap<string, string>;
 }
 
 /** Returns the plain text. @throws CodedError `invalidArgument` if no password fits. */

@@ -19,11 +19,14 @@ export type RolePlay = {
   /** The hosts of the inventory, each with the YAML of the variables that are sent. */
   readonly hosts: readonly (readonly [name: string, variables: string])[];
   readonly groups: readonly InventoryGroup[];
+  /** The absolute path of the file that names this host first, on the machine that has sent the role. */
+  readonly inventoryFile?: string;
   /** The hosts that run this task. */
   readonly playHosts: readonly string[];
   readonly circumstances: Circumstances;
-  /** Archives with parts of the repository's `files/`, and the paths of the other parts. */
+  /** Archives with further files of the repository. */
   readonly files: readonly string[];
+  /** The paths of all its other files. A path that ends with a slash stands for a whole folder. */
   readonly omittedFiles: readonly string[];
   /** The role's files that had Ansible Vault, decrypted and in base64. */
   readonly decrypted: Readonly<Record<string, string>>;

@@ -1,20 +1,16 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Selects the repository's `files/` that a host gets for a role, and decrypts Ansible Vault. @module */
+/** Selects the files of the repository that a host gets for a role, and decrypts Ansible Vault. @module */
 
 import { Buffer } from "node:buffer";
-import { join } from "node:path/posix";
+import { basename, join } from "node:path/posix";
 import { formatError } from "../../../lib/base/errors.ts";
 import { sourceError, type SourcePosition } from "../finding.ts";
 import { type ArchivedFile, packSync } from "../modules/ansible_archive.ts";
 import { type Decrypt, toYamlText } from "../modules/ansible_inventory.ts";
-import {
-  hasVault,
-  MAX_PACKED_MIB,
-  type PackedRole,
-  type SharedFile,
-} from "../source/role_bundle.ts";
-import { wordsOf } from "../source/role_uses.ts";
+import { MAX_PACKED_MIB, type SharedFile, shortenListing } from "../source/repository_files.ts";
+import { hasVault, type PackedRole } from "../source/role_bundle.ts";
+import { fileNamesOf, wordsOf } from "../source/role_uses.ts";
 
 const INLINE = /!vault +\|[-+]?\s*\n( +\$ANSIBLE_VAULT;.*(?:\n +[\da-f]+\r?(?=\n|$))+)/g;
 /** With these words, a role can find files whose names it does not have. */
@@ -38,35 +34,46 @@ function pack(file: SharedFile): Packed | undefined {
   return packed.get(file);
 }
 
-/** `files/` may have the keys of other hosts, so a host gets only what its role can name. */
+/**
+ * The repository may have the keys of other hosts, so a host gets only what its role can name, by its
+ * own text or by `values`. Outside `files/`, that takes the whole name, or a value as its stem.
+ */
 export function selectFiles(
-  { sharedFiles, bundle, isFullyRead }: PackedRole,
-  isNamed: (word: string) => boolean,
+  { sharedFiles, unsent, bundle, isFullyRead, uses }: PackedRole,
+  values: readonly string[],
 ): { files: string[]; omittedFiles: string[]; encrypted: ArchivedFile[] } {
   const selected = {
     files: [] as string[],
-    omittedFiles: [] as string[],
+    omittedFiles: [...unsent],
     encrypted: [] as ArchivedFile[],
   };
+  const texts = sharedFiles.length > 0 ? values : [];
+  const given = new Set([...texts.flatMap(wordsOf), ...texts.flatMap(fileNamesOf)]);
+  const isNamed = (word: string) => uses.words.has(word) || given.has(word);
+  const isCopied = ({ path }: SharedFile) => path.startsWith("files/");
   let room = (MAX_PACKED_MIB << 20) * 4 / 3 - bundle.archive.length;
-  const hasName = ({ name }: SharedFile) =>
-    wordsOf(name.replace(/(?<=.)\.[^.]*$/, "")).every(isNamed);
+  const hasName = (file: SharedFile) => {
+    const name = basename(file.path);
+    const stem = name.replace(/(?<=.)\.[^.]*$/, "");
+    if (isCopied(file)) return wordsOf(stem).every(isNamed);
+    return uses.fileNames.has(name) || given.has(name) || given.has(stem);
+  };
   const mayFindAny = !isFullyRead || SEARCHES.some(isNamed);
   const { named = [], others = [] } = Object.groupBy(
     sharedFiles,
     (e) => hasName(e) ? "named" : "others",
   );
   for (const file of [...named, ...others]) {
-    const found = mayFindAny || hasName(file) ? pack(file) : undefined;
+    const found = mayFindAny && isCopied(file) || hasName(file) ? pack(file) : undefined;
     if (found === undefined || found.archive.length > room) {
-      selected.omittedFiles.push(`files/${file.name}`);
+      for (const path of file.paths) selected.omittedFiles.push(path);
       continue;
     }
     room -= found.archive.length;
     selected.files.push(found.archive);
     selected.encrypted.push(...found.encrypted);
   }
-  return selected;
+  return { ...selected, omittedFiles: shortenListing(selected.omittedFiles) };
 }
 
 /** Returns the place of the first encrypted text in a file. */

@@ -23,7 +23,6 @@ import {
 import type { RolePlay } from "../modules/ansible_role.ts";
 import { ROLE_DIFFERS } from "../source/ansible_calls.ts";
 import type { PackedRole } from "../source/role_bundle.ts";
-import { wordsOf } from "../source/role_uses.ts";
 import { mapOf, showValue, textsOf } from "../value.ts";
 import { chainOf, type Entry, runsOnce } from "./outline.ts";
 import type { Plan } from "./plan.ts";
@@ -145,14 +144,15 @@ class PlayBuilder {
     const circumstances = this.#circumstancesOf(playHosts.length, missing, [...others.values()]);
     this.#refuseDifferences(circumstances, own.reached, others.size > 0);
     const values = [sid, showValue(this.#vars), ...own.reached.values().map((e) => e.toYaml())];
-    const mentioned = new Set(role.sharedFiles.length > 0 ? values.flatMap(wordsOf) : []);
-    const { encrypted, ...files } = selectFiles(role, (e) => words.has(e) || mentioned.has(e));
+    const { encrypted, ...files } = selectFiles(role, values);
     const ownFile = toVariablesFile({ sent: own.sent, missing }, stops);
-    const { hosts, groups } = this.#common.inventory;
+    const { hosts, groups, sourceFiles } = this.#common.inventory;
+    const inventoryFile = sourceFiles?.get(sid);
     return {
       sid,
       hosts: [...hosts.keys()].map((name) => [name, others.get(name)?.file ?? ownFile]),
       groups,
+      ...inventoryFile && { inventoryFile },
       playHosts,
       circumstances,
       ...files,

@@ -247,6 +247,32 @@ Deno.test("a host gets the files of the repository that its role can name", () =
   ]);
 });
 
+Deno.test("beside files/, a host gets what its role names in full, and the names of the rest", () => {
+  const { files, omittedFiles } = sentPlay({
+    [MAIN]: "- {template: src=motd.j2, with_fileglob: secrets}",
+    "templates/motd.j2": "",
+    "templates/other.j2": "",
+    "vars/a.yml": "",
+    "vars/b.yml": "",
+    "vars/secrets.yml": "",
+    "roles/other/tasks/main.yml": "",
+    "roles/web/molecule/default/a.yml": "",
+    ...Object.fromEntries(Array.from({ length: 2000 }, (_, index) => [`site/${index}`, ""])),
+  });
+  deepStrictEqual(
+    files.flatMap((each) => unpack(Uint8Array.fromBase64(each))).map(({ path }) => path),
+    ["templates/motd.j2", "vars/a.yml"],
+  );
+  deepStrictEqual(omittedFiles.filter((path) => !/^(?:scenario|service)/.test(path)), [
+    "roles/other/",
+    "roles/web/molecule/",
+    "site/",
+    "templates/other.j2",
+    "vars/b.yml",
+    "vars/secrets.yml",
+  ]);
+});
+
 Deno.test("a role that fails before its first task leaves no journal entry", () => {
   const error = { code: "ansible.not_begun", message: "needs Python 3.13" };
   const { journal, end } = apply({}, {

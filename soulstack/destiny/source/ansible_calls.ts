@@ -65,7 +65,7 @@ function warnOfDifferences(
     ...{ shared, withheld: [], computed: [...computed], missing: {} },
   };
   const [hasStaged, said] = [uses.some(({ use }) => stagesFiles(use)), new Set<string>()];
-  for (const { use, place } of uses) {
+  for (const { use, place } of uses.filter(({ isOff }) => !isOff)) {
     const message = findDifference(use, usual, accepted, hasStaged);
     if (message === undefined || said.has(place.file + message)) continue;
     said.add(place.file + message);
@@ -86,7 +86,11 @@ export function readRoleCall(
     const message = `Parameter "${key}" is set by the run: remove it`;
     if (place) sources.findings.error(place, "module_param_invalid", message);
   }
-  const call = { place: (name?.node ?? task).place, runsMain: !params.has("tasks_from") };
+  const call = {
+    place: (name?.node ?? task).place,
+    runsMain: !params.has("tasks_from"),
+    variables: vars?.node.text === undefined ? new Set(vars?.node.entries.keys()) : undefined,
+  };
   const pack = (role: string, findings: Findings) =>
     packRole(sources, templateFolders, { ...call, name: role }, findings);
   const written = name?.kind === "constant" ? name.node.written : "";

@@ -3,18 +3,22 @@
 /** Selects and packs the files of the repository that a host needs for a role. @module */
 
 import { Buffer } from "node:buffer";
-import { join, relative } from "node:path/posix";
+import { join } from "node:path/posix";
 import { type Findings, sourceError, type SourcePosition } from "../finding.ts";
 import { type ArchivedFile, packSync } from "../modules/ansible_archive.ts";
 import type { RoleBundle } from "../modules/ansible_role.ts";
 import type { Sources } from "./sources.ts";
 import { StaticFile } from "./static_files.ts";
-import { COLLECTIONS, ROLES } from "./role_folders.ts";
+import {
+  listRepository,
+  listSharedFiles,
+  MAX_PACKED_MIB,
+  type SharedFile,
+} from "./repository_files.ts";
+import { COLLECTIONS, PLUGIN_FOLDERS, ROLES } from "./role_folders.ts";
 import { readRoleFile, RoleReader } from "./role_reader.ts";
-import type { RoleUses } from "./role_uses.ts";
+import { type RoleUses, wordsOf } from "./role_uses.ts";
 
-/** In base64, an archive of this size fits into a request. */
-export const MAX_PACKED_MIB = 5;
 const MAX_UNPACKED_MIB = 32;
 
 /** The parts of a role or collection that no run reads. */
@@ -22,12 +26,7 @@ const UNUSED = new RegExp(
   `^(?:${COLLECTIONS}/\\w+/\\w+|(?:${COLLECTIONS}/\\w+/\\w+/)?${ROLES}/[^/]+)/(?:(?:docs|changelogs|molecule|tests)/|FILES\\.json$|CHANGELOG)`,
 );
 
-/** One file or folder directly in the repository's `files/`. */
-export interface SharedFile {
-  readonly name: string;
-  /** Returns the files by their path, or `undefined` if they are too large for a request. */
-  readonly read: () => readonly ArchivedFile[] | undefined;
-}
+const ROLE_FOLDER = new RegExp(`^${ROLES}/[^/]+/`);
 
 export interface PackedRole {
   readonly bundle: RoleBundle;
@@ -38,17 +37,22 @@ export interface PackedRole {
   /** The role's own files that have Ansible Vault. */
   readonly encrypted: readonly ArchivedFile[];
   readonly sharedFiles: readonly SharedFile[];
+  /** The paths of the repository that no host gets. */
+  readonly unsent: readonly string[];
 }
 
 export function hasVault({ path, bytes }: ArchivedFile): boolean {
   const at = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf("$ANSIBLE_VAULT;1.");
-  return at === 0 || at > 0 && /\/(?:defaults|vars|tasks|handlers|meta)\/.*\.ya?ml$/.test(path);
+  return at === 0 ||
+    at > 0 && /(?:^|\/)(?:defaults|vars|tasks|handlers|meta)\/.*\.ya?ml$/.test(path);
 }
 
 interface RoleCall {
   readonly name: string;
   readonly place: SourcePosition;
   readonly runsMain: boolean;
+  /** The names in `vars`, unless an expression computes them. */
+  readonly variables?: ReadonlySet<string> | undefined;
 }
 
 function tooLarge({ name, place }: RoleCall, fault: string): Error {
@@ -87,29 +91,22 @@ function selectFiles(
   throw tooLarge(call, `its files and collections have more than ${MAX_UNPACKED_MIB} MiB`);
 }
 
-/** `folders` are searched in order, as for `core.file.copied`. */
-function listSharedFiles(sources: Sources, folders: readonly string[]): SharedFile[] {
-  const paths = new Map(
-    folders.toReversed().flatMap((folder) =>
-      sources.filesBelow(join(folder, "files")).map((source) => [relative(folder, source), source])
-    ),
-  );
-  return [...Map.groupBy(paths, ([path]) => path.split("/")[1] ?? "")].map(([name, own]) => ({
-    name,
-    read() {
-      const files = own.flatMap(([path, source]) => {
-        const file = sources.files.get(source);
-        return file instanceof StaticFile ? { path, source, file } : [];
-      });
-      const size = files.reduce((sum, { file }) => sum + (file.onDisk ? Infinity : file.size), 0);
-      if (files.length < own.length || size > MAX_PACKED_MIB << 20) return undefined;
-      return files.map(({ path, source, file }) => ({
-        path,
-        bytes: readRoleFile(source, file),
-        isExecutable: file.isExecutable,
-      }));
-    },
-  }));
+/** Lists the other files of the repository. A role that is not sent is one entry, as is an unused part. */
+function listUnsent(
+  sources: Sources,
+  root: string,
+  sent: ReadonlySet<string>,
+  sentRoles: readonly string[],
+): string[] {
+  const isSentRole = (role: string) =>
+    sentRoles.some((folder) => join(root, role).startsWith(`${folder}/`));
+  const paths = listRepository(sources, root).filter((path) => !sent.has(path)).map((path) => {
+    const role = ROLE_FOLDER.exec(path)?.[0];
+    if (role !== undefined && !isSentRole(role)) return role;
+    const unused = UNUSED.exec(path)?.[0];
+    return unused?.endsWith("/") ? unused : path;
+  });
+  return [...new Set(paths)];
 }
 
 /**
@@ -125,10 +122,20 @@ export function packRole(
   findings: Findings,
 ): PackedRole {
   const root = folders.at(-1) ?? ".";
-  const reader = new RoleReader(sources, root, findings);
+  const inventoryWords = new Set(
+    ["group_vars", "host_vars"].flatMap((folder) => sources.filesBelow(join(root, folder)))
+      .flatMap((path) => wordsOf(String(sources.files.get(path)))),
+  );
+  const reader = new RoleReader(
+    sources,
+    root,
+    findings,
+    (name) => call.variables?.has(name) !== false || inventoryWords.has(name),
+  );
   reader.read(call.name, call.place, call.runsMain);
-  const roles = reader.mayUseAnyRole ? [join(root, ROLES)] : reader.folders;
-  const files = selectFiles(sources, root, [...roles, join(root, COLLECTIONS)], call);
+  const roles = reader.mayUseAnyRole ? [join(root, ROLES)] : [...reader.folders];
+  const plugins = [COLLECTIONS, ...PLUGIN_FOLDERS].map((folder) => join(root, folder));
+  const files = selectFiles(sources, root, [...roles, ...plugins], call);
   const contents = [...files].map(([path, file]) => ({
     path,
     bytes: readRoleFile(join(root, path), file),
@@ -143,12 +150,15 @@ export function packRole(
   }
   const isOwn = ({ path }: ArchivedFile) =>
     reader.folders.values().some((folder) => join(root, path).startsWith(`${folder}/`));
+  const sharedFiles = listSharedFiles(sources, folders);
+  const sendable = new Set([...files.keys(), ...sharedFiles.flatMap(({ paths }) => paths)]);
   return {
     bundle: { archive: archive.toBase64(), collections: reader.collections },
     uses: reader.uses,
     isFullyRead: !reader.mayUseAnyRole && !reader.hasUnreadRole,
     root,
     encrypted: contents.filter((file) => isOwn(file) && hasVault(file)),
-    sharedFiles: listSharedFiles(sources, folders),
+    sharedFiles,
+    unsent: listUnsent(sources, root, sendable, roles),
   };
 }

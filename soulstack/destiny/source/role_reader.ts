@@ -14,6 +14,7 @@ import { findSettings } from "./ansible_cfg.ts";
 import { COLLECTIONS, CONFIGURATION, isRoleFolder, ROLES } from "./role_folders.ts";
 import { isInRepository, readPinnedCollections } from "./role_requirements.ts";
 import { checkRoleTask, hasJinja, reportUnsupported } from "./role_checks.ts";
+import { RoleSwitches } from "./role_switches.ts";
 import { type Keywords, keywordsOf, RoleUses } from "./role_uses.ts";
 
 const MAX_CHECKED_BYTES = 1 << 20;
@@ -25,6 +26,10 @@ const CONDITION_KEY = /^(?:when|loop|with_\w+)$/;
 interface Context {
   readonly folder: string;
   readonly isCertain: boolean;
+  /** Whether Ansible loads them before the role's first task, which fails for an unknown module. */
+  readonly isLoaded?: boolean;
+  /** Whether the role's defaults skip them. */
+  readonly isOff?: boolean;
   readonly keywords?: Keywords;
 }
 
@@ -65,11 +70,19 @@ export class RoleReader {
   readonly #sources: Sources;
   readonly #root: string;
   readonly #findings: Findings;
-  /** Whether each file was read as one that certainly runs. */
-  readonly #seen = new Map<string, boolean>();
+  readonly #switches: RoleSwitches;
+  /** The files that were read, each with every context in which it was. */
+  readonly #seen = new Map<string, Set<string>>();
 
-  constructor(sources: Sources, root: string, findings: Findings) {
+  /** `isSet` says whether the task may give a variable another value than its default. */
+  constructor(
+    sources: Sources,
+    root: string,
+    findings: Findings,
+    isSet: (name: string) => boolean,
+  ) {
     [this.#sources, this.#root, this.#findings] = [sources, root, findings];
+    this.#switches = new RoleSwitches(isSet);
     this.collections = readPinnedCollections(sources, root, findings);
   }
 
@@ -79,7 +92,7 @@ export class RoleReader {
       folder: join(this.#root, ROLES, name),
       isCertain: true,
     });
-    if (folder !== undefined) this.#readRole({ folder, isCertain: runsMain });
+    if (folder !== undefined) this.#readRole({ folder, isCertain: runsMain, isLoaded: runsMain });
     for (const each of this.folders) this.#readRemainingFiles(each);
     const [file, { uses, words }] = [join(this.#root, CONFIGURATION), this.uses];
     uses.push(...findSettings(file, this.#textOf(file), (word) => words.has(word)));
@@ -106,7 +119,7 @@ export class RoleReader {
       : `commit its files to ${ROLES}/${name}/, not as a link or submodule${
         others.length > 0 ? `, or ${suggest(name, others)}` : ""
       }`;
-    this.#findings[from.isCertain ? "error" : "warn"](
+    this.#findingsFor(from)[from.isCertain ? "error" : "warn"](
       place,
       "ansible_role_missing",
       `There is no role "${name}": ${advice}`,
@@ -115,19 +128,30 @@ export class RoleReader {
   }
 
   #readRole(context: Context): void {
-    const { folder, isCertain } = context;
+    const { folder, isCertain, isLoaded = false, isOff = false } = context;
     this.folders.add(folder);
     for (const main of ["main.yml", "main.yaml"]) {
-      const meta = this.#parseOnce(join(folder, "meta", main), isCertain);
+      this.#switches.readDefaults(this.#parse(join(folder, "defaults", main), new Findings()));
+    }
+    for (const main of ["main.yml", "main.yaml"]) {
+      const meta = this.#parseOnce(join(folder, "meta", main), context);
       // With this key, a short name can also mean a role of an installed collection.
       const hasSearchPath = meta?.get("collections") !== undefined;
       for (const each of meta?.get("dependencies")?.items ?? []) {
         this.#readReference(each, {
           folder,
           isCertain: isCertain && !hasSearchPath && !isConditional(each),
+          isLoaded: isLoaded && !hasSearchPath,
+          isOff: isOff || this.#switches.skips(each),
         });
       }
       this.#readTaskFile(join(folder, "tasks", main), context);
+      this.#readTaskFile(join(folder, "handlers", main), {
+        folder,
+        isCertain: false,
+        isLoaded,
+        isOff,
+      });
     }
   }
 
@@ -139,7 +163,14 @@ export class RoleReader {
     }
     const folder = this.#locate(name, place, from);
     if (folder !== undefined) {
-      this.#readRole({ folder, isCertain: from.isCertain && !node.get("tasks_from") });
+      const runsMain = !node.get("tasks_from");
+      const isLoaded = from.isLoaded === true && runsMain;
+      this.#readRole({
+        folder,
+        isCertain: from.isCertain && runsMain,
+        isLoaded,
+        isOff: from.isOff === true,
+      });
     }
   }
 
@@ -147,15 +178,17 @@ export class RoleReader {
     const filesIn = (...parts: string[]) =>
       parts.flatMap((part) => this.#sources.filesBelow(join(folder, part)));
     for (const file of filesIn("tasks", "handlers")) {
-      if (/\.ya?ml$/.test(file)) this.#readTaskFile(file, { folder, isCertain: false });
+      if (/\.ya?ml$/.test(file) && !this.#seen.has(file)) {
+        this.#readTaskFile(file, { folder, isCertain: false });
+      }
     }
     for (const file of filesIn("tasks", "handlers", "defaults", "vars", "templates", "meta")) {
-      this.uses.readText(file, this.#textOf(file));
+      this.uses.readText(file, this.#textOf(file), (each) => this.#switches.isFalse(each));
     }
   }
 
   #readTaskFile(file: string, context: Context): void {
-    for (const task of this.#parseOnce(file, context.isCertain)?.items ?? []) {
+    for (const task of this.#parseOnce(file, context)?.items ?? []) {
       this.#readTask(task, context);
     }
   }
@@ -164,47 +197,68 @@ export class RoleReader {
     const context = {
       ...outer,
       isCertain: outer.isCertain && !this.#mayHaveEnded && !isConditional(task),
+      isOff: outer.isOff === true || this.#switches.skips(task),
       keywords: keywordsOf(task, outer.keywords ?? new Map()),
     };
     if (!task.get("block")) {
-      this.uses.readTask(task, context.keywords, context.isCertain);
+      this.uses.readTask(task, context.keywords, context.isCertain, context.isOff);
       for (const [, name = ""] of textsOf(task.value).join("\n").matchAll(PLUGIN)) {
         this.#checkCollection(collectionOf(name), task, context);
       }
     }
-    checkRoleTask(task, context.isCertain, this.#findings);
+    checkRoleTask(task, context.isCertain, this.#findingsFor(context));
     for (const [key, node] of task.entries) {
       const action = shortNameOf(key);
       this.#mayHaveEnded ||= action === "meta" && node.written.startsWith("end_");
+      // What an include loads depends on its conditions.
+      const inner = action.startsWith("include")
+        ? { ...context, isLoaded: context.isCertain }
+        : context;
       if (["block", "always", "rescue"].includes(action)) {
         const isCertain = context.isCertain && action !== "rescue";
         for (const each of node.items) this.#readTask(each, { ...context, isCertain });
       } else if (["import_role", "include_role"].includes(action)) {
-        this.#readReference(node, context);
+        this.#readReference(node, inner);
       } else if (["import_tasks", "include_tasks", "include"].includes(action)) {
         const name = (node.get("file") ?? node).written;
-        if (!hasJinja(name)) this.#readTaskFile(join(dirname(task.place.file), name), context);
-      } else this.#checkCollection(collectionOf(key), node, context);
+        if (!hasJinja(name)) this.#readTaskFile(join(dirname(task.place.file), name), inner);
+      } else {this.#checkCollection(collectionOf(key), node, {
+          ...context,
+          isCertain: context.isLoaded === true,
+        });}
     }
   }
 
-  #checkCollection(name: string | undefined, node: Node, { isCertain }: Context): void {
+  #checkCollection(name: string | undefined, node: Node, context: Context): void {
     if (name === undefined || Object.hasOwn(this.collections, name)) return;
     if (isInRepository(this.#sources, this.#root, name)) return;
     const message =
       `Collection "${name}" is not pinned: add it with its version to requirements.yml`;
-    reportUnsupported(this.#findings, node.keyPlace, message, isCertain);
+    reportUnsupported(this.#findingsFor(context), node.keyPlace, message, context.isCertain);
+  }
+
+  #findingsFor({ isOff, isCertain }: Context): Findings {
+    return isOff && !isCertain ? new Findings() : this.#findings;
   }
 
   /** Ansible accepts YAML that this parser refuses, such as repeated keys, so a fault is no finding. */
-  #parseOnce(file: string, isCertain: boolean): Node | undefined {
-    const wasCertain = this.#seen.get(file);
-    if (wasCertain === true || wasCertain === isCertain) return undefined;
-    this.#seen.set(file, isCertain);
+  #parseOnce(
+    file: string,
+    { isCertain, isLoaded = false, isOff = false }: Context,
+  ): Node | undefined {
+    const seen = this.#seen.get(file) ?? new Set<string>();
+    const key = String([isCertain, isLoaded, isOff]);
+    // A file that certainly runs has had all its findings, as errors.
+    if (seen.has(key) || seen.has(String([true, true, false]))) return undefined;
+    this.#seen.set(file, seen.add(key));
     const faults = new Findings();
-    const node = faults.attempt(() => parseDocument(file, withoutTags(this.#textOf(file))));
+    const node = this.#parse(file, faults);
     this.mayUseAnyRole ||= faults.list().length > 0;
     return node;
+  }
+
+  #parse(file: string, faults: Findings): Node | undefined {
+    return faults.attempt(() => parseDocument(file, withoutTags(this.#textOf(file))));
   }
 
   #textOf(path: string): string {

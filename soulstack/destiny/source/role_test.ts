@@ -37,7 +37,26 @@ const [REFUSED, MAY_FAIL, DIFFERS] = [
   "warning ansible_role_differs",
 ];
 
+const OPTIONAL = {
+  "roles/web/defaults/main.yml": "web_firewall: no\nweb_peers: []",
+  [MAIN]: "- {include_tasks: b.yml, when: [web_firewall | bool, is_new]}",
+  "roles/web/tasks/b.yml": "- include_role: {name: my.tools.firewall}",
+};
+const PEERS = "{% if web_peers | length > 0 -%}\n{{ hostvars[a].ansible_eth0 }}\n";
+
 const CASES: readonly (readonly [finding: string, files: Texts, params?: string])[] = [
+  ["", OPTIONAL],
+  ["warning ansible_role_missing", OPTIONAL, "name: web, vars: {web_firewall: true}"],
+  ["warning ansible_role_missing", { ...OPTIONAL, "group_vars/all.yml": "web_firewall: true" }],
+  ["warning ansible_role_missing", {
+    ...OPTIONAL,
+    [MAIN]: "- {include_tasks: b.yml, when: web_firewall or is_new}",
+  }],
+  ["", { ...OPTIONAL, "roles/web/templates/a.j2": PEERS }],
+  [DIFFERS, {
+    ...OPTIONAL,
+    "roles/web/templates/a.j2": `${PEERS}{% else %}\n{{ hostvars[a].ansible_eth0 }}`,
+  }],
   [REFUSED, { [MAIN]: "- {command: a, delegate_to: db1}" }],
   [REFUSED, { [MAIN]: "- {command: a, delegate_to: db1, vars: {a: !unsafe b}}" }],
   [REFUSED, {
@@ -50,6 +69,12 @@ const CASES: readonly (readonly [finding: string, files: Texts, params?: string]
   }],
   [REFUSED, { [MAIN]: "- pause: {prompt: Continue}" }],
   [REFUSED, { [MAIN]: "- my.tools.a: {}" }],
+  [REFUSED, {
+    [MAIN]: "- {import_tasks: b.yml, when: is_old}",
+    "roles/web/tasks/b.yml": "- my.tools.a: {}",
+  }],
+  [REFUSED, { "roles/web/handlers/main.yml": "- my.tools.a: {}" }],
+  [DIFFERS, { [MAIN]: "- command: a {{ lookup('own_secrets', 'b') }}" }],
   [MAY_FAIL, { [MAIN]: "- {block: [{command: a, delegate_to: db1}], when: is_replica}" }],
   [MAY_FAIL, { [MAIN]: "- {command: a, delegate_to: '{{ primary }}'}" }],
   [MAY_FAIL, { "roles/web/handlers/main.yml": "- reboot:" }],

@@ -12,6 +12,8 @@ export interface PlacedUse {
   readonly place: SourcePosition;
   /** Whether no condition can skip it. */
   readonly isCertain: boolean;
+  /** Whether the role's defaults skip it. */
+  readonly isOff?: boolean;
 }
 
 /** The keywords that the tasks of a block inherit. */
@@ -23,16 +25,24 @@ const KEYWORD =
 const HOSTVAR =
   /\bhostvars\[(?! *inventory_hostname *\])(?:[^[\]]|\[(?:[^[\]]|\[[^\]]*\])*\])*\](?:\.(?:get\(['"])?(\w+)|\[['"](\w+)['"])|['"]extract['"], *hostvars, *\[?['"](\w+)/g;
 const LOOKUP =
-  /\b(?:lookup|query|q)\( *['"](?:ansible\.builtin\.)?(env|pipe|lines|password)['"], *(?:['"]([^'"]*))?/g;
+  /\b(?:lookup|query|q)\( *['"](?:ansible\.builtin\.)?([\w.]+)['"], *(?:['"]([^'"]*))?/g;
 /** Conditions on hosts only choose among them, so they make nothing uncertain. */
-const CONDITION = /\{%[-+]? *(?:(endif)|if\b(.*?)%\})/g;
+const CONDITION = /\{%[-+]? *(endif|if|elif|else)\b(?:(.*?)-?%\})?/g;
 
 export function wordsOf(text: string): string[] {
   return text.match(/\w+/g) ?? [];
 }
 
+export function fileNamesOf(text: string): string[] {
+  return text.match(/[\p{L}\p{N}_.@+-]+/gu) ?? [];
+}
+
 export function keywordsOf(task: Node, outer: Keywords): Keywords {
   return new Map([...outer, ...task.entries.entries().filter(([key]) => INHERITED.includes(key))]);
+}
+
+function linesOf({ items, entries, place }: Node): string[] {
+  return [`${place.file}:${place.line}`, ...[...items, ...entries.values()].flatMap(linesOf)];
 }
 
 function usesInLine(line: string): [Use, number][] {
@@ -53,6 +63,8 @@ export class RoleUses {
   readonly uses: PlacedUse[] = [];
   /** The first place of each word outside comments. */
   readonly words = new Map<string, SourcePosition>();
+  /** The texts outside comments that could be the name of a file. */
+  readonly fileNames = new Set<string>();
   /** The names of `register` and `set_fact`. */
   readonly computed = new Set<string>();
   /** The names in `defaults/` and `vars/`. */
@@ -60,9 +72,11 @@ export class RoleUses {
   /** The lines of the tasks that certainly run, and the sources of their templates. */
   readonly #certainLines = new Set<string>();
   readonly #certainTemplates: string[] = [];
+  /** For the lines of each task, whether the defaults skip it on every way to it. */
+  readonly #offLines = new Map<string, boolean>();
 
   /** Reads a task that is no block. */
-  readTask(task: Node, keywords: Keywords, isCertain: boolean): void {
+  readTask(task: Node, keywords: Keywords, isCertain: boolean, isOff: boolean): void {
     const [key = "", args] = task.entries.entries().find(([key]) => !KEYWORD.test(key)) ?? [];
     const isLocalAction = key === "local_action";
     const action = shortNameOf(
@@ -81,23 +95,26 @@ export class RoleUses {
       throttle: Number(keywords.get("throttle")?.written) || 0,
       isUnprivileged: is("become", /^(?:false|no)$/i),
     };
-    this.uses.push({ use, place: task.place, isCertain });
+    this.uses.push({ use, place: task.place, isCertain, isOff });
+    for (const line of linesOf(task)) {
+      this.#offLines.set(line, isOff && this.#offLines.get(line) !== false);
+    }
     const assigned = action === "set_fact" && args
       ? [...args.entries.keys(), ...args.written.match(/\w+(?==)/g) ?? []]
       : [];
     for (const name of [...assigned, task.get("register")?.written ?? ""]) this.computed.add(name);
     if (!isCertain || args === undefined) return;
-    this.#markCertain(args);
+    for (const line of linesOf(args)) this.#certainLines.add(line);
     if (action === "template") this.#certainTemplates.push((args.get("src") ?? args).written);
   }
 
   /** Reads a file with tasks, variables or a template, after all tasks. */
-  readText(file: string, text: string): void {
+  readText(file: string, text: string, isFalse: (condition: string) => boolean): void {
     const [isYaml, name] = [!file.includes("/templates/"), file.replace(/.*\//, "")];
     const isUsed = !isYaml &&
       this.#certainTemplates.some((source) => source.split(/[\s/='"]/).includes(name));
     const declares = /\/(?:defaults|vars)\//.test(file);
-    const conditions: boolean[] = [];
+    const conditions: { isUncertain: boolean; isOff: boolean }[] = [];
     const code = text.replace(/\{#[^]*?#\}/g, (comment) => comment.replace(/[^\n]/g, " "));
     for (const [index, line] of code.split("\n").entries()) {
       if (isYaml && line.trimStart().startsWith("#")) continue;
@@ -105,21 +122,24 @@ export class RoleUses {
       for (const { 0: word, index: offset } of line.matchAll(/\w+/g)) {
         if (!this.words.has(word)) this.words.set(word, placeAt(offset));
       }
+      for (const each of fileNamesOf(line)) this.fileNames.add(each);
       if (declares) this.declared.add(/^\w+(?=:)/.exec(line)?.[0] ?? "");
       const isReached = isUsed || this.#certainLines.has(`${file}:${index + 1}`);
-      const isCertain = isReached && !conditions.includes(true) && !/\b(?:if|or|and)\b/.test(line);
+      const isCertain = isReached && !conditions.some(({ isUncertain }) => isUncertain) &&
+        !/\b(?:if|or|and)\b/.test(line);
+      const isOff = this.#offLines.get(`${file}:${index + 1}`) === true ||
+        conditions.some((each) => each.isOff);
       for (const [use, offset] of usesInLine(line)) {
-        this.uses.push({ use, place: placeAt(offset), isCertain });
+        this.uses.push({ use, place: placeAt(offset), isCertain, isOff });
       }
-      for (const [, end, condition = ""] of line.matchAll(CONDITION)) {
-        if (end) conditions.pop();
-        else conditions.push(!/hostvars|inventory_hostname/.test(condition));
+      for (const [, keyword, condition = ""] of line.matchAll(CONDITION)) {
+        const inner = conditions.at(-1);
+        if (keyword === "endif") conditions.pop();
+        else if (keyword === "if") {
+          const isUncertain = !/hostvars|inventory_hostname/.test(condition);
+          conditions.push({ isUncertain, isOff: isFalse(condition) });
+        } else if (inner) inner.isOff = isFalse(condition);
       }
     }
-  }
-
-  #markCertain(node: Node): void {
-    for (const each of [...node.items, ...node.entries.values()]) this.#markCertain(each);
-    this.#certainLines.add(`${node.place.file}:${node.place.line}`);
   }
 }

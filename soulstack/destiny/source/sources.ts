@@ -26,6 +26,9 @@ import { StaticFile } from "./static_files.ts";
 /** File contents by normalized path. An error marks a file that exists but cannot be read. */
 export type Files = ReadonlyMap<string, string | StaticFile | Error>;
 
+/** Marks a file of which only the name is known. The path of such a folder ends with a slash. */
+export const UNREAD: Error = new Error("The file is no source");
+
 const TEMPLATE_ROOT = ["vars", "self", "role", "essence", "input"];
 
 /** A set of source files, each of which is parsed at most once. */
@@ -37,8 +40,13 @@ export class Sources {
   readonly #documents = new Map<string, Node | undefined>();
   readonly #templates = new Map<string, Template | undefined>();
 
-  constructor(readonly files: Files) {
-    for (const file of files.keys()) {
+  readonly files: Files;
+  readonly unread: readonly string[];
+
+  constructor(all: Files) {
+    this.files = new Map(all.entries().filter(([, file]) => file !== UNREAD));
+    this.unread = [...all.keys().filter((path) => !this.files.has(path))];
+    for (const file of this.files.keys()) {
       for (let path = file; dirname(path) !== path; path = dirname(path)) {
         const names = this.#folders.get(dirname(path));
         this.#folders.set(dirname(path), (names ?? new Set<string>()).add(basename(path)));

@@ -10,7 +10,7 @@
 import type { Hash } from "node:crypto";
 import { basename, dirname, join } from "node:path/posix";
 import process from "node:process";
-import { isAnsibleContent } from "./role_folders.ts";
+import { isAnsibleContent, isBesidePlaybook } from "./role_folders.ts";
 
 /** The files that make a folder a service or a destiny. */
 export const MANIFESTS = ["service.yml", "destiny.yml"];
@@ -76,6 +76,11 @@ export function isStaticFolder(path: string, hasFile: HasFile): boolean {
   const [parent, above] = [dirname(path), dirname(dirname(path))];
   return basename(path) === "files" && !hasManifest(path) &&
     (hasManifest(parent) || basename(above) === "scenario" && hasManifest(dirname(above)));
+}
+
+/** Whether a file that is no source is read all the same, because a role may need it. */
+export function isStaticFile(path: string, hasFile: HasFile): boolean {
+  return isBesidePlaybook(path, (folder) => MANIFESTS.some((name) => hasFile(join(folder, name))));
 }
 
 /** Whether a folder is a service that exists only to test the destiny around it. */

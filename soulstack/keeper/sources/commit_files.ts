@@ -5,10 +5,11 @@
 import { basename, dirname } from "node:path/posix";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { MAX_INLINE_MIB } from "../../destiny/modules/file_streams.ts";
-import { decodeText, type Files } from "../../destiny/source/sources.ts";
+import { decodeText, type Files, UNREAD } from "../../destiny/source/sources.ts";
 import {
   type ContentOnDisk,
   findSizeFault,
+  isStaticFile,
   isStaticFolder,
   isTestWrapper,
   listStaticFiles,
@@ -49,20 +50,22 @@ function parseListing(listing: string): [Map<string, Blob>, Map<string, Set<stri
   return [blobs, folders];
 }
 
-/** Returns the paths of the source files and of the `files/` folders. */
+/** Returns the paths of the source files, of the `files/` folders, and of everything else. */
 function selectPaths(
   blobs: ReadonlyMap<string, Blob>,
   folders: ReadonlyMap<string, ReadonlySet<string>>,
-): { sources: string[]; statics: string[] } {
-  const found = { sources: [] as string[], statics: [] as string[] };
+): { sources: string[]; statics: string[]; unread: string[] } {
+  const found = { sources: [] as string[], statics: [] as string[], unread: [] as string[] };
   const [hasFile, ahead] = [(path: string) => blobs.has(path), ["."]];
   for (const folder of ahead) {
     for (const name of folders.get(folder) ?? []) {
       const path = folder === "." ? name : `${folder}/${name}`;
-      if (/^(\.|(tests|node_modules)$)/.test(name) || isTestWrapper(path, hasFile)) continue;
-      if (isStaticFolder(path, hasFile)) found.statics.push(path);
+      if (/^(\.|(tests|node_modules)$)/.test(name) || isTestWrapper(path, hasFile)) {
+        found.unread.push(folders.has(path) ? `${path}/` : path);
+      } else if (isStaticFolder(path, hasFile)) found.statics.push(path);
       else if (folders.has(path)) ahead.push(path);
       else if (/\.(ya?ml|tmpl)$/.test(name)) found.sources.push(path);
+      else found[isStaticFile(path, hasFile) ? "statics" : "unread"].push(path);
     }
   }
   return found;
@@ -97,7 +100,7 @@ export async function readCommitFiles(
   index: IndexBlobs,
 ): Promise<Files> {
   const [blobs, folders] = parseListing(listing);
-  const { sources, statics } = selectPaths(blobs, folders);
+  const { sources, statics, unread } = selectPaths(blobs, folders);
   const isLink = ({ mode, size }: Blob) => mode === LINK && size <= MAX_TARGET_LENGTH;
   const targets = await read(statics.length > 0 ? [...blobs.values()].filter(isLink) : []);
   const repository = {
@@ -115,7 +118,7 @@ export async function readCommitFiles(
     const fault = `A source in git must be a regular file of at most ${MAX_FILE_MIB} MiB`;
     return [path, new Error(fault)] as const;
   });
-  const files = new Map<string, string | StaticFile | Error>();
+  const files = new Map<string, string | StaticFile | Error>(unread.map((path) => [path, UNREAD]));
   const textContents = await read(blobsOf(texts));
   for (const [path, blob] of texts) {
     files.set(
