@@ -3,6 +3,7 @@
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { existsSync } from "node:fs";
+import { dirname } from "node:path";
 import { readLines } from "../../soulstack/destiny/modules/wire.ts";
 import { runProgram } from "../../soulstack/soul/host/programs.ts";
 import { until } from "../keeper/agents.ts";
@@ -99,7 +100,7 @@ Deno.test(
   no_log: true
 - debug: {msg: "{{ password | upper }}"}
   no_log: "{{ hides }}"
-- shell: cd {{ web_root }}; printf {{ playbook_dir }} >play; printf {{ inventory_dir }} >vars; grep -rls 'marke[d]-{' cache /proc/$PPID/cmdline /proc/$PPID/environ >leaks; true
+- shell: cd {{ web_root }}; printf {{ role_path }} >play; readlink {{ role_path }}/../../.play.json | tr -d "\\n" >vars; grep -rls 'marke[d]-{' cache /proc/$PPID/cmdline /proc/$PPID/environ >leaks; true
 - command: ls {{ item | upper | quote }}
   loop: ["{{ password }}"]
   no_log: "{{ hides }}"
@@ -224,5 +225,43 @@ Deno.test(
     await site.apply(1, { upgrades: true });
     match(await site.apply(1, { upgrades: true }), /its conditions skip "upgrade"/);
     await site.apply(0, { upgrades: true }, "--close-entries=all");
+  },
+);
+
+Deno.test(
+  "a cancellation spares the daemons of earlier tasks, and removes the play's files (needs ansible-core)",
+  NEEDS_ANSIBLE,
+  async () => {
+    using site = openRoleSite({
+      [TASKS]: `
+- shell: cd {{ web_root }}; sleep 600 >/dev/null 2>&1 & echo $! >daemon
+- shell: cd {{ web_root }}; readlink {{ role_path }}/../../.play.json >play; echo $$ >pid; exec sleep 600`,
+    });
+    const child = site.start({});
+    await until("the script runs", () => site.read("pid") !== "");
+    using _ = { [Symbol.dispose]: () => Deno.kill(Number(site.read("daemon"))) };
+    child.kill("SIGINT");
+    await child.output();
+    await until("the script has ended", () => hasEnded(site.read("pid")));
+    ok(!await hasEnded(site.read("daemon")));
+    ok(!existsSync(dirname(dirname(site.read("play")))));
+  },
+);
+
+Deno.test(
+  "a module sees a Python package that an earlier task has installed (needs ansible-core)",
+  NEEDS_ANSIBLE,
+  async () => {
+    using site = openRoleSite({
+      [TASKS]: `
+- command: "{{ ansible_playbook_python }} -m site --user-site"
+  register: folder
+  failed_when: false
+- file: {path: "{{ folder.stdout }}", state: directory}
+- copy: {dest: "{{ folder.stdout }}/a.pth", content: "import os; os.environ['FROM_PACKAGE'] = 'seen'"}
+- shell: echo $FROM_PACKAGE >{{ web_root }}/out`,
+    });
+    await site.apply(0, {});
+    strictEqual(site.read("out"), "seen\n");
   },
 );

@@ -20,8 +20,11 @@ export interface RoleSite extends Disposable {
   apply(code: number, vars: object, ...flags: string[]): Promise<string>;
 }
 
-/** The role `web` gets the site's folder as `web_root`. `vault:a/b#c` is a secret with Jinja in it. */
-export function openRoleSite(files: Readonly<Record<string, string>>): RoleSite {
+/**
+ * The role `web` is applied `times` in a run, and gets the site's folder as `web_root`. `vault:a/b#c`
+ * is a secret with Jinja in it.
+ */
+export function openRoleSite(files: Readonly<Record<string, string>>, times = 1): RoleSite {
   const folder = openFolder();
   const root = folder.at(".");
   writeFiles(root, { secrets: "a/b: {c: 'marked-{{ 6 * 7 }}'}", "part/destiny.yml": "name: part" });
@@ -29,7 +32,9 @@ export function openRoleSite(files: Readonly<Record<string, string>>): RoleSite 
   const start: RoleSite["start"] = (vars, ...flags) => {
     const params = { name: "web", vars: { web_root: root, ...vars } };
     writeFiles(root, {
-      "part/tasks/main.yml": JSON.stringify([{ module: "core.ansible.role", params }]),
+      "part/tasks/main.yml": JSON.stringify(
+        Array(times).fill({ module: "core.ansible.role", params }),
+      ),
     });
     const [program = "", ...args] = [
       ...BATUTA,
@@ -41,6 +46,7 @@ export function openRoleSite(files: Readonly<Record<string, string>>): RoleSite 
     ];
     const env = {
       SOUL_PLUGIN_CACHE: folder.at("cache"),
+      PYTHONUSERBASE: folder.at("python"),
       XDG_STATE_HOME: folder.at("state"),
       ANSIBLE_COLLECTIONS_PATH: root,
       PYTHONPATH: [folder.at("packages"), Deno.env.get("PYTHONPATH") ?? []].flat().join(":"),

@@ -37,3 +37,18 @@ Deno.test(
     );
   },
 );
+
+Deno.test(
+  "the roles of a run share one Ansible, and their modules start no Python (needs ansible-core)",
+  NEEDS_ANSIBLE,
+  async () => {
+    // The parents of a module are its supervisor and the server of modules, which the runner has started.
+    const tasks = `- shell: |
+    pid=$PPID; for up in 1 2 3; do read _ _ _ pid _ </proc/$pid/stat; done
+    echo $pid $(tr '\\0' '\\n' </proc/$pid/cmdline | grep -o 'runner.py$') {{ seen | default('unseen') }} >>{{ web_root }}/out
+- set_fact: {"{{ 'se' ~ 'en' }}": leaked}`;
+    using site = openRoleSite({ "roles/web/tasks/main.yml": tasks }, 2);
+    await site.apply(0, {});
+    match(site.read("out"), /^(\d+ runner.py unseen\n)\1$/);
+  },
+);

@@ -12,11 +12,10 @@ import {
   type RoleBundle,
   type RolePlay,
 } from "../../destiny/modules/ansible_role.ts";
-import type { RoleRequest } from "../roles/events.ts";
-import { obtainPackage, writeTemporaryTree } from "../roles/packages.ts";
+import { obtainPackage } from "../roles/packages.ts";
 import { OwedWorkTracker } from "../roles/owed_work.ts";
 import { openRecordFiles } from "../roles/record_files.ts";
-import { runRoleProcess } from "../roles/process.ts";
+import { type RoleFiles, runRoleProcess } from "../roles/process.ts";
 import { Refusals } from "../roles/refusals.ts";
 import { RoleReport } from "../roles/report.ts";
 import { failure } from "../host/failure.ts";
@@ -41,22 +40,15 @@ async function obtainFiles(
   files: RolePlay["files"],
   python: string,
   host: Host,
-): Promise<Pick<RoleRequest, "core" | "collections" | "project">> {
+): Promise<RoleFiles> {
   const cache = makePrivateFolder("ansible", host);
   const folders: string[] = [];
   for (const name of listPackages(bundle)) {
     folders.push(await obtainPackage(cache, name, python, host));
   }
   const [core = "", ...collections] = folders;
-  return {
-    core,
-    collections,
-    project: writeTemporaryTree(
-      cache,
-      [bundle.archive, ...files].flatMap((archive) => unpack(Uint8Array.fromBase64(archive))),
-      host,
-    ),
-  };
+  const project = [bundle.archive, ...files].flatMap((each) => unpack(Uint8Array.fromBase64(each)));
+  return { cache, core, collections, project };
 }
 
 function trackerOf(role: string, journal: RoleJournal, host: Host): OwedWorkTracker {
@@ -102,22 +94,26 @@ export async function runRole(params: Params<"core.ansible.role">, host: Host): 
     isDryRun,
     hasSecret: host.hasSecret === true,
     hasEarlierWork: tracker.hasEarlierWork,
-    ...await obtainFiles(bundle, files, python, host),
   };
-  const exit = await runRoleProcess(python, request, host, async (event) => {
+  const roleFiles = await obtainFiles(bundle, files, python, host);
+  let hasRefused = false;
+  const exit = await runRoleProcess(python, roleFiles, request, host, async (event) => {
     await report.record(event, refusals.difference !== undefined);
     const refusal = event.kind === "start" || event.kind === "use"
       ? refusals.find(event)
       : undefined;
+    hasRefused ||= refusal !== undefined;
     if (refusal !== undefined) return { refusal };
     const answer = await tracker.record(event);
-    return ["start", "use", "pending"].includes(event.kind) ? answer : undefined;
+    return ["start", "use", "act", "pending"].includes(event.kind) ? answer : undefined;
   });
+  const isUntouched = hasRefused && !report.mayHaveChanged;
+  if (isUntouched) tracker.withdraw();
   const { outcome, fault } = tracker.finish(exit.isSuccess && refusals.difference === undefined);
   for (const name of new Set(isDryRun ? [] : outcome.owed.notified.map(({ handler }) => handler))) {
     host.warnings.add(`The handler "${name}" is pending, until a run of the role succeeds`);
   }
-  const plan = report.toPlan(exit, refusals.difference);
+  const plan = report.toPlan(exit, refusals.difference, isUntouched);
   return {
     ...plan,
     result: { ...plan.result, journal: JSON.stringify(outcome) },

@@ -6,6 +6,17 @@ import type { TaskUse, Use } from "../../destiny/modules/ansible_differences.ts"
 import type { RoleStep } from "../../destiny/modules/ansible_owed.ts";
 import type { RolePlay } from "../../destiny/modules/ansible_role.ts";
 
+/** What all roles of one `runner.py` have in common. It is an argument, and so has no secrets. */
+export interface RunnerSettings {
+  /** The folders of ansible-core, of the installed collections, and of the repository's files. */
+  readonly core: string;
+  readonly collections: readonly string[];
+  readonly project: string;
+  readonly hasSudo: boolean;
+  /** The session's own `LC_ALL`, if it has one. Ansible gets another. */
+  readonly locale: Readonly<Record<string, string>>;
+}
+
 export interface RoleRequest {
   readonly role: string;
   readonly tasksFrom: string | undefined;
@@ -16,10 +27,6 @@ export interface RoleRequest {
   readonly isDryRun: boolean;
   readonly hasSecret: boolean;
   readonly hasEarlierWork: boolean;
-  /** The folders of ansible-core, of the installed collections, and of the repository's files. */
-  readonly core: string;
-  readonly collections: readonly string[];
-  readonly project: string;
 }
 
 /** Identifies a task across runs, and the tasks that have included it. */
@@ -38,7 +45,7 @@ export interface StartEvent extends RoleStep, OfTask {
   readonly params: readonly string[];
   readonly notify: readonly string[];
   readonly isHandler: boolean;
-  /** Newer versions of Ansible give each task its own process group. */
+  /** The task's own process group. */
   readonly group: number;
 }
 
@@ -68,6 +75,8 @@ export type RoleEvent =
   | ResultEvent
   /** The role reads something that may differ on a managed host, and waits for an `Answer`. */
   | { readonly kind: "use"; readonly use: Use }
+  /** The task waits for an `Answer` before a module or command, which may have a process group. */
+  | { readonly kind: "act"; readonly group?: number }
   | { readonly kind: "diff" } & FileChange
   /** Ansible begins the handler that these notifications trigger. */
   | { readonly kind: "handler"; readonly names: readonly string[] }
@@ -75,6 +84,15 @@ export type RoleEvent =
   | { readonly kind: "pending" }
   /** The play has ended, with or without success. */
   | { readonly kind: "end" };
+
+export interface RoleExit {
+  readonly isSuccess: boolean;
+  /** The end of Ansible's own messages. */
+  readonly stderr: string;
+}
+
+/** After `exit`, the runner has removed the role's files, and takes the next request. */
+export type RunnerEvent = RoleEvent | { readonly kind: "exit" } & RoleExit;
 
 export interface Answer {
   readonly refusal?: string | undefined;

@@ -74,6 +74,11 @@ export class OwedWorkTracker {
     return event.kind === "start" ? { isChanged: progress.countsAsChanged(event) } : {};
   }
 
+  /** Removes the record of a run that was refused before it changed anything. */
+  withdraw(): void {
+    if (!this.hasEarlierWork && !this.run.isDryRun) this.records.remove(this.journal.record);
+  }
+
   /** `fault` says why a play that has succeeded has not repaired the host. */
   finish(isSuccess: boolean): { outcome: RoleOutcome; fault?: string } {
     const [{ journal, records }, { owed, skipped, corrected }] = [this, this.#progress];

@@ -17,17 +17,34 @@ import { type Host, runUnchecked } from "../host/host.ts";
 
 const KEEP_UNUSED_MS = 30 * 86_400_000;
 
-/** Writes files to a private folder in `cache`, which is removed when the task ends. */
-export function writeTemporaryTree(
-  cache: string,
-  files: readonly ArchivedFile[],
-  { cleanup }: Host,
-): string {
-  const folder = cleanup.adopt(Deno.makeTempDirSync({ dir: cache, prefix: "run-" }), discard);
+export function writeTree(folder: string, files: readonly ArchivedFile[]): void {
+  const folders = new Set<string>();
   for (const { path, bytes, isExecutable } of files) {
     const file = join(folder, join("/", path));
-    Deno.mkdirSync(dirname(file), { recursive: true });
+    if (!folders.has(dirname(file))) Deno.mkdirSync(dirname(file), { recursive: true });
+    folders.add(dirname(file));
     Deno.writeFileSync(file, bytes, { mode: isExecutable ? 0o755 : 0o644 });
+  }
+}
+
+/** Returns whether the cache has this folder, and marks it as used. */
+function touch(folder: string): boolean {
+  if (!findOnDisk(folder)) return false;
+  Deno.utimeSync(folder, new Date(), new Date());
+  return true;
+}
+
+/** Returns the folder of the cache that has these files. */
+export function storePackage(cache: string, files: readonly ArchivedFile[], host: Host): string {
+  const folder = join(cache, digestOf(files));
+  if (touch(folder)) return folder;
+  const part = host.cleanup.adopt(Deno.makeTempDirSync({ dir: cache, prefix: "run-" }), discard);
+  writeTree(part, files);
+  try {
+    Deno.renameSync(part, folder);
+  } catch (error) {
+    // Another agent process on this host may have stored it first.
+    if (!findOnDisk(folder)) throw error;
   }
   return folder;
 }
@@ -60,19 +77,9 @@ export async function obtainPackage(
   if (dirname(cached) !== cache) {
     throw failure("plugin_missing", `Cannot download "${name}": the sender gave no digest`);
   }
-  if (findOnDisk(cached)) {
-    Deno.utimeSync(cached, new Date(), new Date());
-    return cached;
-  }
+  if (touch(cached)) return cached;
   removeUnused(cache);
   const files = unpack(await download(PACKAGE_DOWNLOAD + await archiveNameOf(name, python, host)));
   // The sender's installation may have changed between the two downloads.
-  const folder = join(cache, digestOf(files));
-  try {
-    Deno.renameSync(writeTemporaryTree(cache, files, host), folder);
-  } catch (error) {
-    // Another agent process on this host may have stored it first.
-    if (!findOnDisk(folder)) throw error;
-  }
-  return folder;
+  return storePackage(cache, files, host);
 }

@@ -1,35 +1,27 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Runs `runner.py` for one role, and stops it when the task is cancelled or times out. @module */
+/** Runs one role in `runner.py`, and stops it when the task is cancelled or times out. @module */
 
-import { childEnvironment } from "../../../lib/base/child_environment.ts";
 import { isPackageManager } from "../../destiny/modules/ansible_actions.ts";
-import { readLines } from "../../destiny/modules/wire.ts";
+import type { ArchivedFile } from "../../destiny/modules/ansible_archive.ts";
+import { discard } from "../host/disk.ts";
 import type { Host } from "../host/host.ts";
 import { CapturedOutput } from "../host/output.ts";
-import { GRACE_MS, networkEnvironment, signalGroup, startProgram } from "../host/programs.ts";
-import BYTECODE_CACHE from "./bytecode_cache.py" with { type: "text" };
-import type { Answer, RoleEvent, RoleRequest } from "./events.ts";
-import DIFFERENCES from "./soul_differences.py" with { type: "text" };
-import PLAY from "./soul_play.py" with { type: "text" };
-import RUNNER from "./runner.py" with { type: "text" };
+import { GRACE_MS, signalGroup } from "../host/programs.ts";
+import type { Answer, RoleEvent, RoleExit, RoleRequest, RunnerEvent } from "./events.ts";
+import { writeTree } from "./packages.ts";
+import { type Installation, RoleRunner } from "./runner.ts";
 
-const SCRIPTS = {
-  runner: RUNNER,
-  soul_play: PLAY,
-  soul_differences: DIFFERENCES,
-  bytecode_cache: BYTECODE_CACHE,
-};
-
-export interface RoleExit {
-  readonly isSuccess: boolean;
-  /** The end of Ansible's own messages. */
-  readonly stderr: string;
+export interface RoleFiles extends Installation {
+  /** The files of the repository that the role gets. */
+  readonly project: readonly ArchivedFile[];
 }
 
-async function readTail(stream: ReadableStream<Uint8Array>): Promise<string> {
+type OnEvent = (event: RoleEvent) => Promise<Answer | undefined>;
+
+function tailOf(text: string): string {
   const output = new CapturedOutput(0);
-  for await (const chunk of stream) output.add(chunk);
+  output.add(new TextEncoder().encode(text));
   return output.tail;
 }
 
@@ -43,60 +35,80 @@ function delayCancellation(host: Host): () => Promise<void> {
   };
 }
 
-/** Passes each event to `onEvent`, which must answer the events that the runner waits at. */
-export async function runRoleProcess(
-  python: string,
-  request: RoleRequest,
+/**
+ * Follows a play until its exit or a cancellation, and keeps the process groups of its running task
+ * in `groups`. The runner can be used again only if the play `hasEnded` by itself.
+ */
+async function follow(
+  runner: RoleRunner,
+  groups: Set<number>,
   host: Host,
-  onEvent: (event: RoleEvent) => Promise<Answer | undefined>,
-): Promise<RoleExit> {
-  host.signal.throwIfAborted();
-  const env = { ...networkEnvironment(), ...childEnvironment(/^LANG$/), LC_ALL: "C.UTF-8" };
-  const script = `${request.project}/runner.py`;
-  for (const [name, text] of Object.entries(SCRIPTS)) {
-    Deno.writeTextFileSync(`${request.project}/${name}.py`, text);
-  }
-  const child = startProgram([python, script], { env, stdin: "piped" });
-  const [input, stderr] = [child.stdin.getWriter(), readTail(child.stderr)];
-  // If Python has exited, its error output says more than the broken pipe.
-  const send = (message: RoleRequest | Answer) =>
-    input.write(new TextEncoder().encode(`${JSON.stringify(message)}\n`)).catch(() => {});
-  let taskGroup: number | undefined;
+  onEvent: OnEvent,
+): Promise<RoleExit & { hasEnded: boolean } | undefined> {
   let endDelay: (() => Promise<void>) | undefined;
-  const signalAll = (signal: Deno.Signal) => {
-    for (const pid of new Set([child.pid, taskGroup])) signalGroup({ pid }, signal);
-  };
-  const terminate = () => {
-    signalAll("SIGTERM");
-    host.cleanup.adopt(setTimeout(() => signalAll("SIGKILL"), GRACE_MS), clearTimeout);
-  };
-  host.signal.addEventListener("abort", terminate);
+  let hasEnded = false;
   try {
-    await send(request);
-    for await (const line of readLines(child.stdout)) {
-      await endDelay?.();
-      if (line === "") continue;
+    while (true) {
+      const { done, value: line } = await runner.lines.next();
       // After a cancellation, the last line can be incomplete, and a result can be that of the signal.
-      const event: RoleEvent | undefined = host.signal.aborted && !endDelay
-        ? undefined
-        : JSON.parse(line);
-      endDelay = undefined;
-      if (event === undefined) continue;
-      if (event.kind === "start") taskGroup = event.group;
-      if (event.kind === "result") taskGroup = undefined;
+      if (done || host.signal.aborted) return undefined;
+      if (line === "") continue;
+      const event: RunnerEvent = JSON.parse(line);
+      if (event.kind === "result") groups.clear();
+      if ("group" in event && event.group !== undefined) groups.add(event.group);
+      if (event.kind !== "act" && event.kind !== "use") {
+        await endDelay?.();
+        endDelay = undefined;
+      }
+      if (event.kind === "exit") return { ...event, hasEnded };
+      hasEnded ||= event.kind === "end";
       const answer = await onEvent(event);
       if (answer === undefined || host.signal.aborted) continue;
       if (event.kind === "start" && isPackageManager(event.use.action)) {
         endDelay = delayCancellation(host);
       }
-      await send(answer);
+      await runner.send(JSON.stringify(answer));
     }
   } finally {
-    // The end of its input stops the runner before its next task.
-    await input.close().catch(() => {});
-    await child.status;
+    await endDelay?.();
+  }
+}
+
+/** Passes each event to `onEvent`, which must answer the events that the runner waits at. */
+export async function runRoleProcess(
+  python: string,
+  { project, ...installation }: RoleFiles,
+  request: RoleRequest,
+  host: Host,
+  onEvent: OnEvent,
+): Promise<RoleExit> {
+  host.signal.throwIfAborted();
+  const runner = RoleRunner.take(python, installation, host);
+  const groups = new Set<number>();
+  const signalAll = (signal: Deno.Signal) => {
+    for (const pid of [runner.pid, ...groups]) signalGroup({ pid }, signal);
+  };
+  const terminate = () => {
+    signalAll("SIGTERM");
+    void runner.closeInput();
+    host.cleanup.adopt(setTimeout(() => signalAll("SIGKILL"), GRACE_MS), clearTimeout);
+  };
+  host.signal.addEventListener("abort", terminate);
+  let exit: Awaited<ReturnType<typeof follow>>;
+  let ownErrors = "";
+  try {
+    Deno.mkdirSync(host.cleanup.adopt(runner.project, discard), { mode: 0o700 });
+    writeTree(runner.project, project);
+    await runner.send(`\n${JSON.stringify(request)}`);
+    exit = await follow(runner, groups, host, onEvent);
+  } finally {
+    if (exit?.hasEnded && !host.signal.aborted) runner.keep(host);
+    else ownErrors = await runner.stop();
     host.signal.removeEventListener("abort", terminate);
     if (host.signal.aborted) signalAll("SIGKILL");
   }
-  return { isSuccess: (await child.status).success && !host.signal.aborted, stderr: await stderr };
+  return {
+    isSuccess: exit?.isSuccess === true && !host.signal.aborted,
+    stderr: exit ? tailOf(exit.stderr) : ownErrors,
+  };
 }

@@ -8,8 +8,7 @@ import { failure, unpredictable } from "../host/failure.ts";
 import { describeEdit } from "../host/file_diff.ts";
 import { checkFailureIsReal, type Host, withoutCredentials } from "../host/host.ts";
 import type { Plan, Step } from "../host/plan.ts";
-import type { FileChange, ResultEvent, RoleEvent } from "./events.ts";
-import type { RoleExit } from "./process.ts";
+import type { FileChange, ResultEvent, RoleEvent, RoleExit } from "./events.ts";
 
 const SHOWN_LINES = 12;
 /** The limit for each of the diffs and the `debug` texts, so that the result fits into a message. */
@@ -29,22 +28,33 @@ export class RoleReport {
   #outputLength = 0;
   #hasChanged = false;
   #hasEnded = false;
+  /** Whether the running task has begun a module or command, and whether such a task has failed. */
+  #isActing = false;
+  #isInDoubt = false;
 
   constructor(role: string, host: Host) {
     [this.#role, this.#host] = [role, host];
+  }
+
+  get mayHaveChanged(): boolean {
+    return this.#hasChanged || this.#isActing || this.#isInDoubt;
   }
 
   /** `isRefused` says that the agent has stopped the role before this event. */
   async record(event: RoleEvent, isRefused: boolean): Promise<void> {
     if (event.kind === "result" && isRefused) this.#refusedAt ??= event;
     if (event.kind === "start") this.#running = event.name;
+    if (event.kind === "act") this.#isActing = true;
     if (event.kind === "diff") await this.#addDiff(event);
     if (event.kind === "result") this.#addResult(event);
     if (event.kind === "end") this.#hasEnded = true;
   }
 
-  /** `difference` is the reason why the agent has stopped the role, if it has. */
-  toPlan(exit: RoleExit, difference: string | undefined): Plan {
+  /**
+   * `difference` is the reason why the agent has stopped the role, if it has. `isUntouched` says that
+   * it has refused a task before any change.
+   */
+  toPlan(exit: RoleExit, difference: string | undefined, isUntouched: boolean): Plan {
     if (this.#running !== undefined) this.#tasks.push({ name: this.#running, status: "stopped" });
     const step: Step = {
       summary: `apply the role ${this.#role}`,
@@ -54,15 +64,15 @@ export class RoleReport {
     };
     const mayHaveChanged = this.#hasChanged || this.#running !== undefined;
     const plan = { steps: mayHaveChanged ? [step] : [], result: { tasks: this.#tasks } };
+    const hasBegun = this.#tasks.length > 0 && !isUntouched;
     if (difference !== undefined) {
       const where = this.#refusedAt
         ? ` at "${this.#refusedAt.name}" (${this.#refusedAt.place})`
         : "";
-      const hasBegun = this.#tasks.length > 0;
       const message = `Role "${this.#role}" is refused${where}: ${difference}`;
       return { ...plan, failure: failure(hasBegun ? "differs" : NOT_BEGUN, message) };
     }
-    if (!exit.isSuccess || !this.#hasEnded) return this.#withFailure(plan, exit);
+    if (!exit.isSuccess || !this.#hasEnded) return this.#withFailure(plan, exit, hasBegun);
     if (!this.#hasChanged) this.#requireAllChecked();
     return plan;
   }
@@ -77,7 +87,7 @@ export class RoleReport {
     );
   }
 
-  #withFailure(plan: Plan, exit: RoleExit): Plan {
+  #withFailure(plan: Plan, exit: RoleExit, hasBegun: boolean): Plan {
     const host = this.#host;
     // Earlier failures were rescued.
     const failed = this.#hasEnded ? this.#failures.at(-1) : undefined;
@@ -103,7 +113,7 @@ export class RoleReport {
     return {
       ...plan,
       result,
-      failure: failure(this.#tasks.length > 0 || host.signal.aborted ? "failed" : NOT_BEGUN, fault),
+      failure: failure(hasBegun || host.signal.aborted ? "failed" : NOT_BEGUN, fault),
     };
   }
 
@@ -128,6 +138,9 @@ export class RoleReport {
     });
     this.#running = undefined;
     this.#hasChanged ||= event.isChanged;
+    const hasFailed = event.status === "failed" || event.status === "ignored";
+    this.#isInDoubt ||= this.#isActing && hasFailed && !event.isReadOnly;
+    this.#isActing = false;
     if (event.status === "failed") this.#failures.push(event);
     for (const warning of warnings) this.#host.warnings.add(withoutCredentials(warning));
   }

@@ -1,361 +1,123 @@
 # SPDX-License-Identifier: AGPL-3.0-or-later
-"""Runs one role with ansible-playbook on this host. events.ts declares the JSON lines in and out.
+"""Runs roles with ansible-playbook on this host, one for each request of the agent.
 
-The variables and Ansible's rendered templates are in a private folder in shared memory. The first
-process only waits for the play, and removes that folder however the play ends.
+The first process imports Ansible once, and never reads a request. Each play is a fork of it, so that
+no variable, plug-in or secret reaches the next role. The variables and Ansible's rendered templates
+are in a private folder in shared memory, which the first process removes however the play ends.
 """
 
-import gc
+import atexit
 import getpass
-import hashlib
 import json
 import os
 import shutil
 import signal
 import sys
 import tempfile
+import traceback
 import warnings
 
 import soul_differences
+import soul_modules
 import soul_play
+import soul_startup
+import soul_tasks
+from soul_agent import agent, request
 
 SHARED_MEMORY = "/dev/shm"
-HIDDEN = 'Hidden by "no_log"'
-NAMING_ARGUMENTS = ("path", "dest", "name", "unit", "url")
-COMMAND_ARGUMENTS = ("_raw_params", "cmd", "argv")
-MAX_TEXT_LENGTH = 1 << 16
-MAX_DIFF_LENGTH = 1 << 20
-# Ansible parses each module and its libraries, which makes many objects and little garbage.
-ALLOCATIONS_PER_COLLECTION = 100000
+MAX_ERROR_BYTES = 1 << 16
 
-CALLBACK_PLUGIN = """
-from __main__ import Reporter
-from ansible.plugins.callback import CallbackBase
 
-class CallbackModule(Reporter, CallbackBase):
-    CALLBACK_VERSION = 2.0
-    CALLBACK_TYPE = "stdout"
-    CALLBACK_NAME = "soul"
-"""
+def read_session_environment():
+    """Returns the environment of modules. A package, such as PostgreSQL, would adopt Ansible's locale."""
+    user = getpass.getuser()
+    environment = dict(os.environ, USER=user, LOGNAME=user)
+    del environment["LC_ALL"]
+    return dict(environment, **request["locale"])
 
 
-class Agent:
-    """Takes over standard input and output, so that neither Ansible nor a program can use them."""
-
-    def __init__(self):
-        self.input = os.fdopen(os.dup(0), "rb")
-        self.output = os.fdopen(os.dup(1), "wb")
-        self.group = os.getpgrp()
-        null = os.open(os.devnull, os.O_RDWR)
-        os.dup2(null, 0)
-        os.dup2(null, 1)
-
-    def send(self, kind, **fields):
-        try:
-            self.output.write(json.dumps(dict(fields, kind=kind), default=str).encode() + b"\n")
-            self.output.flush()
-        except BrokenPipeError:
-            self.stop_play()
-
-    def receive(self):
-        line = self.input.readline()
-        if not line:
-            self.stop_play()
-        return json.loads(line)
-
-    def ask(self, kind, **fields):
-        """Returns the agent's answer, or raises its refusal."""
-        from ansible.errors import AnsibleError
-
-        self.send(kind, **fields)
-        answer = self.receive()
-        if "refusal" in answer:
-            raise AnsibleError(answer["refusal"])
-        return answer
-
-    def stop_play(self):
-        """The agent has ended, so nobody would learn of further changes."""
-        os.killpg(self.group, signal.SIGTERM)
-        os._exit(1)
-
-
-def list_of(value):
-    if isinstance(value, (list, tuple)):
-        return list(value)
-    return [value] if value else []
-
-
-def text_of(value):
-    """Shortens a text only at a line end, because a part of a secret would not be masked."""
-    text = value if isinstance(value, str) else json.dumps(value, default=str, ensure_ascii=False)
-    if len(text) > MAX_TEXT_LENGTH:
-        text = "[...]\n" + text[-MAX_TEXT_LENGTH:].partition("\n")[2]
-    return text.encode("utf-8", "replace").decode()
-
-
-def is_handler(task):
-    from ansible.playbook.handler import Handler
-
-    return task is not None and (isinstance(task, Handler) or is_handler(task._parent))
-
-
-def runs_once(task):
-    """The tasks of a dynamic include do not inherit run_once, but only the first host includes them."""
-    parent = task._parent
-    while parent is not None and (getattr(parent, "statically_loaded", True) or parent.run_once is not True):
-        parent = parent._parent
-    return bool(task.run_once) or parent is not None
-
-
-def name_of(task):
-    name = text_of(task.name or task.action)
-    return "handler " + name if is_handler(task) else name
-
-
-def hash_of(*values):
-    return hashlib.sha256(json.dumps(values, default=str).encode()).hexdigest()[:10]
-
-
-def identify(task):
-    """Uses the source text, which neither other variables nor a moved line change."""
-    from ansible.playbook.task import Task
-
-    hashes, changed_when = [], task.changed_when
-    while task is not None:
-        source = getattr(task, "_ds", None)
-        if isinstance(task, Task) and isinstance(source, dict):
-            file = task.get_path().rpartition(":")[0].replace(request["project"], "")
-            hashes.append(hash_of(file, source.get("name") or source))
-        task = task._parent
-    is_read_only = changed_when is False or [str(each).lower() for each in list_of(changed_when)] == ["false"]
-    return {"task": hashes[0] if hashes else "", "includes": hashes[1:], "isReadOnly": is_read_only}
-
-
-def subject_of(task):
-    """A short secret in a command could be guessed from its hash."""
-    commands = [task.args[key] for key in COMMAND_ARGUMENTS if key in task.args]
-    if task.no_log or commands and request["hasSecret"]:
-        return "?"
-    values = commands or [task.args[key] for key in NAMING_ARGUMENTS if key in task.args]
-    return hash_of(values, task.args.get("chdir")) if values else ""
-
-
-def error_of(fields):
-    if "censored" in fields:
-        fields = {"msg": HIDDEN}
-    # A condition that cannot be evaluated leaves its error in place of its result.
-    causes = [fields.get(key) for key in ("changed_when_result", "failed_when_result", "msg", "reason")]
-    cause = next((each for each in causes if each and each is not True), None)
-    usual = '"failed_when" is true' if fields.get("failed_when_result") else "The task failed"
-    return {
-        "message": text_of(cause or usual),
-        "stdout": text_of(fields.get("stdout") or ""),
-        "stderr": text_of(fields.get("stderr") or fields.get("module_stderr") or ""),
-    }
-
-
-def output_of(task, fields):
-    if "censored" in fields:
-        return HIDDEN
-    return text_of(fields.get("msg", fields.get(task.args.get("var"), "")))
-
-
-class Reporter:
-    """The methods of the callback plug-in. Ansible has already censored the results of no_log."""
-
-    def report(self, result, status):
-        is_public = hasattr(result, "result")
-        task, fields = (result.task, result.result) if is_public else (result._task, result._result)
-        items = [each for each in list_of(fields.get("results")) if isinstance(each, dict)]
-        details = {}
-        if status == "failed":
-            details["error"] = error_of(next((each for each in items if each.get("failed")), fields))
-        if status == "ok" and task.action.split(".")[-1] == "debug":
-            details["output"] = "\n".join(output_of(task, each) for each in items or [fields])
-        warnings = [] if "censored" in fields else list_of(fields.get("warnings"))
-        agent.send(
-            "result",
-            name=name_of(task),
-            place=task.get_path().replace(request["project"] + "/", ""),
-            action=task.action,
-            status=status,
-            isChanged=bool(fields.get("changed")),
-            isHandler=is_handler(task),
-            warnings=[text_of(each) for each in warnings],
-            **identify(task),
-            **details,
-        )
-
-    def v2_runner_on_ok(self, result):
-        self.report(result, "ok")
-
-    def v2_runner_on_skipped(self, result):
-        self.report(result, "skipped")
-
-    def v2_runner_on_failed(self, result, ignore_errors=False):
-        self.report(result, "ignored" if ignore_errors else "failed")
-
-    def v2_runner_on_unreachable(self, result):
-        self.report(result, "failed")
-
-    def v2_playbook_on_handler_task_start(self, task):
-        names = [task.name, task.get_name(), task.get_name(include_role_fqcn=False)]
-        agent.send("handler", names=names + list_of(getattr(task, "listen", None)))
-
-    def v2_playbook_on_stats(self, stats):
-        agent.send("end")
-
-
-def mode_of(path):
-    try:
-        return os.stat(path).st_mode
-    except FileNotFoundError:
-        return 0o777
-    except (OSError, ValueError):
-        return 0
-
-
-def wanted_mode_of(task):
-    """A symbolic mode counts as private."""
-    mode = task.args.get("mode")
-    try:
-        return mode if isinstance(mode, int) else int(mode or "777", 8)
-    except (TypeError, ValueError):
-        return 0
-
-
-def with_diffs(task, run):
-    """Reports the changes of a file with its permissions, by which the agent withholds them."""
-    path = task.args.get("dest") or task.args.get("path")
-    if task.no_log or task.diff is False or not isinstance(path, str):
-        return run
-    path = os.path.expanduser(path)
-
-    def run_and_report(*args, **kwargs):
-        is_known_file = os.path.isabs(path) and not os.path.isdir(path)
-        mode = mode_of(path) & wanted_mode_of(task) if is_known_file else 0
-        result = run(*args, **kwargs)
-        for diff in list_of(result.get("diff")) if result.get("changed") else []:
-            texts = [diff.get("before"), diff.get("after")] if isinstance(diff, dict) else [None]
-            texts = [each.decode("utf-8", "replace") if isinstance(each, bytes) else each for each in texts]
-            are_texts = all(isinstance(each, str) and len(each) <= MAX_DIFF_LENGTH for each in texts)
-            if are_texts and texts[0] != texts[1]:
-                agent.send("diff", path=path, before=texts[0], after=texts[1], mode=mode & mode_of(path))
-        return result
-
-    return run_and_report
-
-
-def with_bytecode_cache(execute):
-    """Puts bytecode_cache.py in front of a module that Ansible pipes into Python."""
-
-    def execute_cached(*args, **kwargs):
-        module = kwargs.get("in_data")
-        if isinstance(module, bytes) and b"_ansiballz_main" in module:
-            names = {"FOLDER": os.path.join(request["core"], "__pycache__"), "OWNER": os.getuid()}
-            os.makedirs(names["FOLDER"], exist_ok=True)
-            with open(os.path.join(request["project"], "bytecode_cache.py"), "rb") as file:
-                kwargs["in_data"] = b"exec(%a, %a)\nexec(%a)\n" % (file.read(), names, module)
-        return execute(*args, **kwargs)
-
-    return execute_cached
-
-
-def ask_agent(action):
-    task = action._task
-    if task.name == soul_play.NOTIFY_PENDING:
-        task.notify = agent.ask("pending")["notify"]
-        return {"isChanged": bool(task.notify)}
-    is_local = task.connection == "local" and request["play"]["circumstances"]["connection"] != "local"
-    use = {
-        "kind": "task",
-        "action": task.action,
-        "delegate": task.delegate_to or ("localhost" if is_local else None),
-        "runsOnce": runs_once(task),
-        "throttle": task.throttle or 0,
-        "isUnprivileged": action._connection.become is None and os.getuid() == 0,
-    }
-    return agent.ask(
-        "start",
-        name=name_of(task),
-        use=use,
-        params=list(task.args),
-        notify=list_of(task.notify),
-        isHandler=is_handler(task),
-        group=os.getpgrp(),
-        subject=subject_of(task),
-        **identify(task),
-    )
-
-
-def as_changed(run):
-    return lambda *args, **kwargs: dict(run(*args, **kwargs), changed=True)
-
-
-def watch_actions():
-    """A callback cannot refuse a task, and is called before its conditions and templates."""
-    from ansible.plugins.action import ActionBase
-
-    initialize, check_action = ActionBase.__init__, soul_differences.watch(agent, request)
-
-    def initialize_and_ask(action, *args, **kwargs):
-        initialize(action, *args, **kwargs)
-        check_action(action._task)
-        answer = ask_agent(action)
-        soul_play.use_login(request, action, action._templar.available_variables)
-        # This action passes its work on to a second one, copy.
-        if not type(action).__module__.endswith(".template"):
-            action.run = with_diffs(action._task, action.run)
-        if answer.get("isChanged"):
-            action.run = as_changed(action.run)
-
-    ActionBase.__init__ = initialize_and_ask
-    ActionBase._low_level_execute_command = with_bytecode_cache(ActionBase._low_level_execute_command)
-
-
-def run_play(folder):
-    fault = soul_play.find_python_fault(request["core"])
+def run_play(folder, environment, fault):
+    request.update(agent.receive())
     if fault:
         agent.send("use", use={"kind": "python", "fault": fault})
         if "refusal" in agent.receive():
             sys.exit(1)
-    user = getpass.getuser()
-    os.environ.update(USER=user, LOGNAME=user)
-    plugins = {"callback": CALLBACK_PLUGIN, "filter": soul_differences.FILTER_PLUGIN}
-    arguments = soul_play.write_files(request, folder, plugins)
-    sys.path[0] = request["core"]
-    # The warnings of libraries would hide the cause of a failure.
-    warnings.simplefilter("ignore")
-    gc.disable()
-    try:
-        from ansible.cli.playbook import main
-    except (ImportError, SyntaxError) as error:
-        sys.exit("This version of Ansible cannot run with Python %s: %s" % (sys.version.split()[0], error))
-    # Only Ansible needs these. A package, such as PostgreSQL, would adopt the locale.
-    del os.environ["LC_ALL"], os.environ["ANSIBLE_CONFIG"]
+        soul_startup.import_ansible()
+    from ansible import constants
+    from ansible.cli.playbook import main
+
+    os.environ.clear()
+    os.environ.update(environment)
+    os.makedirs(constants.DEFAULT_LOCAL_TMP, mode=0o700, exist_ok=True)
+    # The role may have lost a pending handler.
+    constants.ERROR_ON_MISSING_HANDLER = not request["hasEarlierWork"]
+    arguments = soul_play.write_play(request, folder)
     soul_play.limit_to_this_host(request)
-    watch_actions()
-    # Each task is a fork, whose garbage collector would otherwise copy the imported modules.
-    gc.freeze()
-    gc.set_threshold(ALLOCATIONS_PER_COLLECTION)
-    gc.enable()
+    soul_modules.watch_modules()
+    soul_tasks.watch_actions()
     main(arguments)
 
 
-def supervise():
-    signal.signal(signal.SIGTERM, signal.SIG_IGN)
-    parent = SHARED_MEMORY if os.access(SHARED_MEMORY, os.W_OK) else request["project"]
-    folder = tempfile.mkdtemp(prefix="soul-role-", dir=parent)
-    pid = os.fork()
-    if pid == 0:
-        signal.signal(signal.SIGTERM, signal.SIG_DFL)
-        return run_play(folder)
-    status = os.waitpid(pid, 0)[1]
-    for each in folder, request["project"]:
-        shutil.rmtree(each, ignore_errors=True)
-    sys.exit(0 if status == 0 else 1)
+def exit_after(work):
+    """Ends this process without freeing Ansible's objects one by one, which takes longer than a task."""
+    code = 1
+    try:
+        work()
+        code = 0
+    except SystemExit as ending:
+        if isinstance(ending.code, str):
+            print(ending.code, file=sys.stderr)
+        code = 1 if ending.code else 0
+    except BaseException:
+        traceback.print_exc()
+    finally:
+        atexit._run_exitfuncs()
+        sys.stderr.flush()
+        os._exit(code)
 
 
-agent = Agent()
-request = agent.receive()
-supervise()
+def fork_play(folder, environment, fault):
+    """Returns whether the play has succeeded, and the end of Ansible's own messages."""
+    with tempfile.TemporaryFile(dir=request["folder"]) as errors:
+        pid = os.fork()
+        if pid == 0:
+            signal.signal(signal.SIGTERM, signal.SIG_DFL)
+            os.dup2(errors.fileno(), 2)
+            exit_after(lambda: run_play(folder, environment, fault))
+        status = os.waitpid(pid, 0)[1]
+        errors.seek(max(0, errors.seek(0, os.SEEK_END) - MAX_ERROR_BYTES))
+        return status == 0, errors.read().decode("utf-8", "replace")
+
+
+def serve(folder):
+    environment = read_session_environment()
+    soul_modules.start_server(environment)
+    plugins = {"callback": soul_tasks.CALLBACK_PLUGIN, "filter": soul_differences.FILTER_PLUGIN}
+    os.environ["ANSIBLE_CONFIG"] = soul_play.write_configuration(request, folder, plugins)
+    sys.path[0] = request["core"]
+    # The warnings of libraries would hide the cause of a failure.
+    warnings.simplefilter("ignore")
+    fault = soul_play.find_python_fault(request["core"])
+    if not fault:
+        soul_startup.import_ansible()
+    # An empty line announces a request.
+    while os.read(agent.input.fileno(), 1):
+        is_success, stderr = fork_play(folder + "/play", environment, fault)
+        for each in folder + "/play", request["project"]:
+            shutil.rmtree(each, ignore_errors=True)
+        agent.send("exit", isSuccess=is_success, stderr=stderr)
+
+
+def main():
+    # Unlike an ignored signal, a handler is not inherited by programs.
+    signal.signal(signal.SIGTERM, lambda *_: None)
+    request.update(json.loads(sys.argv.pop()))
+    parent = SHARED_MEMORY if os.access(SHARED_MEMORY, os.W_OK) else os.path.dirname(request["project"])
+    request["folder"] = tempfile.mkdtemp(prefix="soul-role-", dir=parent)
+    try:
+        serve(request["folder"])
+    finally:
+        shutil.rmtree(request["folder"], ignore_errors=True)
+
+
+exit_after(main)

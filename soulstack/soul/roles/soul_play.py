@@ -12,8 +12,9 @@ NOTIFY_PENDING = "Notify the pending handlers of an earlier run"
 
 # An inventory file could not give both the hosts and the members of each group their order.
 INVENTORY_PLUGIN = """
+import os
 import sys
-from __main__ import request
+from soul_agent import request
 from ansible.plugins.inventory import BaseInventoryPlugin
 
 class InventoryModule(BaseInventoryPlugin):
@@ -23,6 +24,9 @@ class InventoryModule(BaseInventoryPlugin):
         play = request["play"]
         for name, _ in play["hosts"]:
             inventory.add_host(name)
+        if "inventoryFile" in play:
+            inventory.set_variable(play["sid"], "inventory_file", play["inventoryFile"])
+            inventory.set_variable(play["sid"], "inventory_dir", os.path.dirname(play["inventoryFile"]))
         for group in play["groups"]:
             inventory.add_group(group["name"])
         for group in play["groups"]:
@@ -66,9 +70,10 @@ def build_configuration(request, folder):
     lines = [
         "[defaults]",
         "home = " + folder,
-        "local_tmp = " + folder,
+        "local_tmp = " + folder + "/play",
         "roles_path = " + project + "/roles",
-        "collections_path = " + ":".join([project + "/collections"] + request["collections"]),
+        # Ansible adds the collections beside the playbook.
+        "collections_path = " + ":".join([folder] + request["collections"]),
         # The collections that the host has itself are not pinned.
         "collections_scan_sys_path = false",
         *("%s_plugins = %s/%s" % (kind, folder, kind) for kind in ("callback", "inventory", "filter")),
@@ -78,48 +83,50 @@ def build_configuration(request, folder):
         "internal_poll_interval = 0.005",
         "deprecation_warnings = false",
         "force_valid_group_names = ignore",
-        # The role may have lost a pending handler.
-        "error_on_missing_handler = " + str(not request["hasEarlierWork"]),
         "[connection]",
         "pipelining = true",
         "[inventory]",
         "enable_plugins = soul",
         "unparsed_is_failed = true",
     ]
-    if os.getuid() == 0 and not shutil.which("sudo"):
+    if os.getuid() == 0 and not request["hasSudo"]:
         lines += ["[privilege_escalation]", "become_method = su", "become_flags = -s /bin/sh"]
     return "\n".join(lines)
 
 
-def write_files(request, folder, plugins):
-    """Writes everything that may have secrets to the private folder, and returns the arguments."""
+def write_file(folder, name, content):
+    path = os.path.join(folder, name)
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    with open(path, "wb") as file:
+        file.write(content if isinstance(content, bytes) else content.encode())
+    return path
 
-    def write(name, content):
-        path = os.path.join(folder, name)
-        os.makedirs(os.path.dirname(path), exist_ok=True)
-        with open(path, "wb") as file:
-            file.write(content if isinstance(content, bytes) else content.encode())
-        return path
 
-    play, project = request["play"], request["project"]
+def write_configuration(request, folder, plugins):
+    """Writes what Ansible reads when it is imported, and returns the path of its settings."""
     for kind, text in dict(plugins, inventory=INVENTORY_PLUGIN).items():
-        write(kind + "/soul.py", text)
+        write_file(folder, kind + "/soul.py", text)
+    return write_file(folder, "ansible.cfg", build_configuration(request, folder))
+
+
+def write_play(request, folder):
+    """Writes everything that may have secrets to the private folder, and returns the arguments."""
+    play, project = request["play"], request["project"]
     for name, variables in play["hosts"]:
         if variables and "/" not in name:
             # Ansible would take a file that begins with a brace for JSON.
-            write("host_vars/%s/main.yml" % name, "---\n" + variables)
+            write_file(folder, "host_vars/%s/main.yml" % name, "---\n" + variables)
     for path, content in play["decrypted"].items():
         link = os.path.join(project, path)
-        target = write("decrypted/" + path, base64.b64decode(content))
+        target = write_file(folder, "decrypted/" + path, base64.b64decode(content))
         shutil.copymode(link, target)
         os.remove(link)
         os.symlink(target, link)
-    # The folder of the playbook is where a role looks for files/.
-    playbook = os.path.join(project, "play.json")
-    os.symlink(write("play.json", json.dumps([build_play(request)])), playbook)
-    os.environ["ANSIBLE_CONFIG"] = write("ansible.cfg", build_configuration(request, folder))
+    # The folder of the playbook is where a role looks for the repository's files.
+    playbook = os.path.join(project, ".play.json")
+    os.symlink(write_file(folder, "play.json", json.dumps([build_play(request)])), playbook)
     check = ["--check"] if request["isDryRun"] else []
-    return ["ansible-playbook", "--diff", "--inventory=" + write("hosts", ""), playbook] + check
+    return ["ansible-playbook", "--diff", "--inventory=" + write_file(folder, "hosts", ""), playbook] + check
 
 
 def order_hosts(inventory, names):
@@ -155,24 +162,6 @@ def limit_to_this_host(request):
     VariableManager._get_magic_variables = get_with_play_hosts
     # The variable ansible_connection keeps its value, but no other connection is ever opened.
     connection_loader.get_with_context = lambda _, *args, **kwargs: get_connection("local", *args, **kwargs)
-
-
-def use_login(request, action, variables):
-    """As over SSH, a command starts in the login's home, and without `become` runs as that user."""
-    from ansible import constants
-    from ansible.plugins.loader import become_loader
-
-    connection, login = action._connection, request.get("sudoUser")
-    if request["play"]["circumstances"]["connection"] == "agent":
-        login = action._templar.template(variables.get("ansible_user") or variables.get("ansible_ssh_user"))
-    homes = [os.path.expanduser("~" + name) for name in (login or "", "")]
-    home = next((each for each in homes if os.access(each, os.X_OK)), None)
-    if home:
-        type(connection).cwd = property(lambda _: home, lambda *_: None)
-    if login and connection.become is None and not action._task.delegate_to:
-        become = become_loader.get(constants.DEFAULT_BECOME_METHOD)
-        become.set_options(direct={"become_user": str(login)})
-        connection.set_become_plugin(become)
 
 
 def find_python_fault(core):
