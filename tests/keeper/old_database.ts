@@ -36,6 +36,8 @@ async function readerOf(sql: Database): Promise<() => Promise<string[]>> {
 
 /** Reduces a reply to the fields that the release returned. */
 export function project(actual: Reply, expected: Reply): unknown {
+  // Up to 0.7.0, a reference was masked like a value.
+  if (expected === "REDACTED" && String(actual).startsWith("vault:")) return expected;
   if (Array.isArray(actual)) return actual.map((item, index) => project(item, expected?.[index]));
   if (!actual || !expected || typeof expected !== "object") return actual;
   return Object.fromEntries(

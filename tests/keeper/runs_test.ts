@@ -155,7 +155,7 @@ stackTest("runs over three agents and two Keepers", async (stack, t) => {
       match(end.error, /"probe" failed on b.test: .*main.yml:1:\d+.*exit code is 1/);
       deepStrictEqual(await incarnationState(stack, "site"), ["error_locked", { text: "hello" }]);
       deepStrictEqual(written("site"), ["hello", "hello", "hello"]);
-      await rejects(runScenario(fleet, ADMIN, "site", "slow"), /error_locked.*unlock/);
+      await rejects(runScenario(fleet, ADMIN, "site", "slow"), /is locked.*unlock/);
       Deno.removeSync(`${folder}/site.b.test.broken`);
       await succeeds(stack, rerunLast(fleet, ADMIN, "site", "fixed"));
       deepStrictEqual(await incarnationState(stack, "site"), ["ready", { text: "new" }]);

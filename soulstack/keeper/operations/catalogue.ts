@@ -15,6 +15,7 @@ import { OPERATOR_OPERATIONS } from "./operators.ts";
 import { PUSH_OPERATIONS } from "./push.ts";
 import { ROLE_OPERATIONS } from "./roles.ts";
 import { RUN_OPERATIONS } from "./runs.ts";
+import { LIST_SCENARIOS } from "./scenarios.ts";
 import { SERVICE_OPERATIONS } from "./services.ts";
 import { SOUL_OPERATIONS } from "./souls.ts";
 import { TRAIT_OPERATIONS } from "./traits.ts";
@@ -26,6 +27,7 @@ export const OPERATIONS: readonly Operation[] = [
   ...TRAIT_OPERATIONS,
   ...SERVICE_OPERATIONS,
   ...INCARNATION_OPERATIONS,
+  LIST_SCENARIOS,
   CHECK_DRIFT,
   START_DRIFT_CHECK,
   ...RUN_OPERATIONS,
