@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 /** Runs services from a private repository, which the real `git http-backend` and `sshd` serve. @module */
 

@@ -140,9 +140,9 @@ export async function fillsEveryInput({ page, folder, admin }: Site): Promise<vo
   await field(page, "workers").fill("65");
   await field(page, "ratio").fill("half");
   await field(page, "tls").check();
-  await field(page, "admin_word").fill("vault:secret/other#word");
   await field(page, "admin_word").and(page.locator("[type=password][autocomplete=new-password]"))
     .waitFor();
+  await field(page, "admin_word").fill("vault:secret/other#word");
   for (const name of ["Add to users", "Add to users", "Set limits", "Add a key to limits"]) {
     await button(page, name).click();
   }
