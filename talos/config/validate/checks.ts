@@ -3,7 +3,8 @@
 /** Shared helpers of the document validators, for reading values and reporting findings. @module */
 
 import { redactUrl } from "../../../lib/base/redact.ts";
-import { canonicalAddress, canonicalPrefix } from "../../../lib/lang/ip.ts";
+import { boundariesOfSubnet, canonicalAddress, canonicalPrefix } from "../../../lib/lang/ip.ts";
+import { parseDuration } from "../../../lib/lang/duration.ts";
 import { showText } from "../../../lib/lang/yaml/shown.ts";
 import type { Fields } from "../schema/decode.ts";
 
@@ -13,6 +14,8 @@ export interface Checks {
   readonly warnings: CheckFinding[];
   /** The Talos minor version that must accept the configuration; `Infinity` means the newest. */
   readonly minor: number;
+  /** The patch release of that minor version; `Infinity` means the newest. */
+  readonly patch: number;
 }
 
 /** One finding, with the path of the field if a single field causes it. */
@@ -25,8 +28,46 @@ export interface CheckFinding {
 export type DocumentCheck = (checks: Checks, value: Fields) => void;
 
 /** Creates an empty collector of findings. */
-export function newChecks(minor: number): Checks {
-  return { errors: [], warnings: [], minor };
+export function newChecks(minor: number, patch: number): Checks {
+  return { errors: [], warnings: [], minor, patch };
+}
+
+/**
+ * Whether a rule holds in the Talos that is checked.
+ *
+ * @param releases The first release with the rule, such as `1.14.3`, after those of older minor
+ * versions to which it was backported.
+ */
+export function isFrom({ minor, patch }: Checks, ...releases: readonly string[]): boolean {
+  return releases.some((release, at) => {
+    const [, first = 0, firstPatch = 0] = release.split(".").map(Number);
+    return minor === first ? patch >= firstPatch : minor > first && at === releases.length - 1;
+  });
+}
+
+/** A rule applied to a value: whether it is broken, the field, and the message. */
+export type Rule = readonly [isBroken: boolean, path: string, message: string];
+
+/** Adds an error for each broken rule. */
+export function addErrors(checks: Checks, ...rules: readonly Rule[]): void {
+  for (const [isBroken, path, message] of rules) if (isBroken) addError(checks, message, path);
+}
+
+/** Adds an error if there is a problem, whose text follows the prefix. */
+export function addProblem(
+  checks: Checks,
+  problem: string | undefined,
+  path?: string,
+  prefix = "",
+): void {
+  if (problem !== undefined) addError(checks, prefix + problem, path);
+}
+
+/** The message of the first rule that is broken. */
+export function firstProblem(
+  ...rules: readonly (readonly [isBroken: boolean, message: string])[]
+): string | undefined {
+  return rules.find(([isBroken]) => isBroken)?.[1];
 }
 
 /** Adds an error. */
@@ -60,6 +101,26 @@ export function pickText(root: unknown, path: string): string {
 export function pickNumber(root: unknown, path: string): number {
   const value = pick(root, path);
   return typeof value === "number" || typeof value === "bigint" ? Number(value) : 0;
+}
+
+/** The duration at a path in seconds; 0 when there is none. */
+export function pickSeconds(root: unknown, path: string): number {
+  return parseDuration(pickText(root, path)) ?? 0;
+}
+
+/** Whether there is a value at a path. */
+export function isPresent(root: unknown, path: string): boolean {
+  return pick(root, path) !== undefined;
+}
+
+/** Whether an item before the one at an index equals it. */
+export function isRepeated<T>(items: readonly T[], at: number): boolean {
+  return items.indexOf(items[at] as T) < at;
+}
+
+/** The length of a text in bytes, as Talos counts it. */
+export function byteLength(text: string): number {
+  return new TextEncoder().encode(text).length;
 }
 
 /** Whether the value at a path is true. */
@@ -102,6 +163,19 @@ export function requireName(
 export function isSubnet(text: string): boolean {
   const subnet = text.replace(/^!/, "");
   return canonicalPrefix(subnet) !== undefined || canonicalAddress(subnet) !== undefined;
+}
+
+/** Reports each item of a list that is not a subnet. */
+export function checkSubnetList(checks: Checks, value: Fields, path: string, what: string): void {
+  for (const subnet of pickTexts(value, path)) {
+    if (isSubnet(subnet)) continue;
+    addError(checks, `${what} is not valid: ${quote(subnet.replace(/^!/, ""))}`, path);
+  }
+}
+
+/** A valid prefix without its host bits. */
+export function maskPrefix(prefix: string): string {
+  return canonicalPrefix(`${boundariesOfSubnet(prefix)[0]}/${prefix.split("/")[1]}`) ?? prefix;
 }
 
 /** Whether a text is an address, with or without a prefix length. */

@@ -7,6 +7,8 @@ import {
   addWarning,
   type Checks,
   endpointProblem,
+  isFrom,
+  isPresent,
   isSubnet,
   isTrue,
   pick,
@@ -30,7 +32,7 @@ export function checkCluster(checks: Checks, cluster: unknown, isControlPlane: b
     addError(checks, "cluster instructions are required", "cluster");
     return;
   }
-  if (pick(cluster, "controlPlane") !== undefined) {
+  if (checks.minor < 14 || isPresent(cluster, "controlPlane")) {
     const endpoint = pickText(cluster, "controlPlane.endpoint");
     const path = "cluster.controlPlane.endpoint";
     if (pick(cluster, "controlPlane.endpoint") === undefined) {
@@ -39,6 +41,16 @@ export function checkCluster(checks: Checks, cluster: unknown, isControlPlane: b
     }
     const problem = endpointProblem(endpoint);
     if (problem !== undefined) addError(checks, `invalid controlplane endpoint: ${problem}`, path);
+  }
+  if (
+    isFrom(checks, "1.14.1") && isPresent(cluster, "serviceAccount") &&
+    !isPresent(cluster, "controlPlane.endpoint")
+  ) {
+    const message = ".cluster.serviceAccount requires the cluster endpoint to be set in the same " +
+      "document (.cluster.controlPlane.endpoint); when the cluster endpoint is migrated to the " +
+      "KubeClusterConfig document, .cluster.serviceAccount should be migrated to the " +
+      "KubeServiceAccountConfig document as well";
+    addError(checks, message, "cluster.serviceAccount");
   }
   const domain = pickText(cluster, "network.dnsDomain");
   if (domain !== "" && (domain.replaceAll(".", "").length > 255 || !DNS_NAME.test(domain))) {

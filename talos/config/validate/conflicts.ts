@@ -1,13 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/**
- * Finds settings that appear in both v1alpha1 and another document, and checks rules that span
- * documents.
- *
- * @module
- */
+/** Finds settings that appear in both v1alpha1 and another document. @module */
 
-import { addError, type Checks, isTrue, pick, pickEntries, pickList, pickText } from "./checks.ts";
+import { pick, pickEntries } from "./checks.ts";
 import type { ConfigModel } from "../config_load.ts";
 import type { Fields } from "../schema/decode.ts";
 import { MAIN_KIND } from "../schema/schema.ts";
@@ -32,6 +27,10 @@ const ETCD_IS_SET = "etcd config is already set in v1alpha1 config (.cluster.etc
 
 /** Conflicts by kind; the first that applies is reported. */
 const CONFLICTS: Readonly<Record<string, readonly Conflict[]>> = {
+  CRIBaseRuntimeSpecConfig: [[
+    "machine.baseRuntimeSpecOverrides",
+    "base runtime spec overrides are already set in v1alpha1 config",
+  ]],
   DiscoveryIdentityConfig: (["cluster.id", "cluster.secret"] as const).map((path) => [
     path,
     "cluster identity is already configured in .cluster.id/.cluster.secret of the v1alpha1 config",
@@ -84,6 +83,14 @@ const CONFLICTS: Readonly<Record<string, readonly Conflict[]>> = {
     "cluster.apiServer.auditPolicy",
     "audit policy config is already set in v1alpha1 config",
     isNotEmpty,
+  ]],
+  KubeAuthenticationWebhookConfig: [[
+    "cluster.apiServer.extraArgs",
+    "an authentication-token-webhook-* argument of kube-apiserver is already set in v1alpha1 " +
+    "config (.cluster.apiServer.extraArgs)",
+    (value) =>
+      value instanceof Map &&
+      [...value.keys()].some((flag) => flag.startsWith("authentication-token-webhook-")),
   ]],
   KubeAuthorizerConfig: [[
     "cluster.apiServer.admissionControl",
@@ -201,6 +208,11 @@ const CONFLICTS: Readonly<Record<string, readonly Conflict[]>> = {
       (_, document) => pickEntries(document, "hostDNS").length > 0,
     ],
   ],
+  SeccompProfileConfig: [[
+    "machine.seccompProfiles",
+    "the seccomp profile is already declared in .machine.seccompProfiles",
+    (value, { name }) => Array.isArray(value) && value.some((each) => pick(each, "name") === name),
+  ]],
   TimeSyncConfig: [
     [
       "machine.time.disabled",
@@ -273,86 +285,3 @@ export const CONTROL_PLANE_KINDS: ReadonlySet<string> = new Set([
   "KubeServiceAccountConfig",
   "KubeTalosAPIAccessConfig",
 ]);
-
-/** Checks rules about the configuration as a whole. */
-export function checkAcrossDocuments(
-  checks: Checks,
-  model: ConfigModel,
-  isContainer: boolean,
-): void {
-  const main = model.find(({ kind }) => kind === MAIN_KIND)?.value;
-  const of = (wanted: string) => model.find(({ kind }) => kind === wanted)?.value;
-  const hostDns = pick(of("ResolverConfig"), "hostDNS") ?? pick(main, "machine.features.hostDNS");
-  if (isContainer) checkContainer(checks, hostDns);
-  const usesEncryptedDns = pickList(of("ResolverConfig"), "nameservers")
-    .some((server) => !["", "Do53"].includes(pickText(server, "protocol")));
-  if (usesEncryptedDns && !isTrue(hostDns, "enabled")) {
-    addError(checks, "hostDNS must be enabled when using non-default DNS protocols");
-  }
-  const isDiscovering = checkDiscovery(checks, model, main);
-  const isKubeSpanOn = isTrue(
-    of("KubeSpanConfig") ?? pick(main, "machine.network.kubespan"),
-    "enabled",
-  );
-  if (isKubeSpanOn && !isDiscovering) {
-    addError(checks, "KubeSpan requires cluster discovery to be enabled");
-  }
-  const type = pickText(main, "machine.type");
-  const isControlPlane = type === "controlplane" || type === "init";
-  const runsApiServer = (of("KubeAPIServerCAConfig") ?? pick(main, "cluster.ca") ??
-    pick(main, "cluster.acceptedCAs")) !== undefined;
-  const encrypts = of("KubeEtcdEncryptionConfig") !== undefined ||
-    pickText(main, "cluster.secretboxEncryptionSecret") !== "" ||
-    pickText(main, "cluster.aescbcEncryptionSecret") !== "";
-  if (isControlPlane && runsApiServer && !encrypts) {
-    addError(
-      checks,
-      "etcd encryption config is required for control plane machines running kube-apiserver",
-    );
-  }
-  const kinds = [...new Set(model.map(({ kind }) => kind))]
-    .filter((kind) => CONTROL_PLANE_KINDS.has(kind)).sort();
-  if (kinds.length > 0 && !isControlPlane) {
-    addError(
-      checks,
-      `the following document kinds are only allowed on control plane machines: [${
-        kinds.join(" ")
-      }]`,
-    );
-  }
-}
-
-function checkContainer(checks: Checks, hostDns: unknown): void {
-  if (hostDns === undefined) {
-    addError(checks, "hostDNS config is required in container mode");
-    return;
-  }
-  if (!isTrue(hostDns, "enabled")) addError(checks, "hostDNS must be enabled in container mode");
-  if (!isTrue(hostDns, "forwardKubeDNSToHost")) {
-    addError(checks, "forwardKubeDNSToHost must be enabled in container mode");
-  }
-}
-
-/** Checks that the cluster ID and secret are set if discovery is enabled; returns whether it is. */
-function checkDiscovery(checks: Checks, model: ConfigModel, main: Fields | undefined): boolean {
-  const identity = model.find(({ kind }) => kind === "DiscoveryIdentityConfig")?.value;
-  const isLegacy = isTrue(main, "cluster.discovery.enabled") &&
-    !isTrue(main, "cluster.discovery.registries.service.disabled");
-  const isOn = isLegacy || model.some(({ kind }) => kind === "DiscoveryServiceConfig");
-  if (!isOn) return false;
-  for (
-    const [what, field, legacy] of [["ID", "clusterID", "id"], [
-      "secret",
-      "clusterSecret",
-      "secret",
-    ]] as const
-  ) {
-    if ((pickText(identity, field) || pickText(main, `cluster.${legacy}`)) !== "") continue;
-    addError(
-      checks,
-      `cluster ${what} (.cluster.${legacy} or DiscoveryIdentityConfig) should be set when cluster ` +
-        "discovery (DiscoveryServiceConfig) is enabled",
-    );
-  }
-  return true;
-}

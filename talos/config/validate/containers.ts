@@ -8,11 +8,13 @@
 
 import {
   addError,
+  addErrors,
+  addProblem,
   addWarning,
   type Checks,
   type DocumentCheck,
-  pick,
-  pickList,
+  firstProblem,
+  isPresent,
   pickNumber,
   pickText,
   pickTexts,
@@ -20,6 +22,9 @@ import {
 } from "./checks.ts";
 import type { Fields } from "../schema/decode.ts";
 import { parseBytes } from "../schema/scalars.ts";
+import { checkLifecycle } from "./container_lifecycle.ts";
+import { checkMountsAndDevices } from "./container_mounts.ts";
+import { MAX_ID, millicoresProblem } from "./values.ts";
 
 /** Checks by kind. */
 export const CONTAINER_CHECKS: Readonly<Record<string, DocumentCheck>> = {
@@ -32,15 +37,18 @@ export const CONTAINER_CHECKS: Readonly<Record<string, DocumentCheck>> = {
       // The text may be the value of a secret whose name was forgotten.
       addError(checks, `environment[${i}]: must be in KEY=value form`, `environment[${i}]`);
     }
-    checkMounts(checks, value);
+    checkMountsAndDevices(checks, value);
     checkSecurity(checks, value);
     checkLimits(checks, value);
-    checkDependencies(checks, value, name);
+    checkLifecycle(checks, value);
     for (const field of ["uid", "gid"]) {
       const id = pickNumber(value, `runAs.${field}`);
-      if (id < 0) {
-        addError(checks, `runAs.${field} must be non-negative, got ${id}`, `runAs.${field}`);
-      }
+      const max = checks.minor >= 15 ? MAX_ID : 2 ** 31 - 1;
+      addErrors(
+        checks,
+        [id < 0, `runAs.${field}`, `runAs.${field} must be non-negative, got ${id}`],
+        [id > max, `runAs.${field}`, `runAs.${field} must be at most ${max}, got ${id}`],
+      );
     }
   },
 };
@@ -72,63 +80,13 @@ function checkImage(checks: Checks, name: string, image: string): void {
   }
 }
 
-const MOUNT_OPTIONS = ["ro", "rw", "noexec", "nosuid", "nodev", "noatime"];
-const MOUNT_KINDS = ["userVolume", "tmpfs", "hostPath"] as const;
-
-function checkMounts(checks: Checks, value: Fields): void {
-  const destinations = new Set<string>();
-  for (const [i, mount] of pickList(value, "mounts").entries()) {
-    const path = `mounts[${i}]`;
-    const kinds = MOUNT_KINDS.filter((kind) => pick(mount, kind) !== undefined);
-    const [kind] = kinds;
-    const problems = kind === undefined || kinds.length > 1
-      ? ["exactly one of userVolume, tmpfs or hostPath must be set"]
-      : mountProblems(mount, kind);
-    const destination = pickText(mount, `${kind}.destination`);
-    if (problems.length > 0) addError(checks, `${path}: ${problems.join("\n")}`, path);
-    else {
-      if (destinations.has(destination)) {
-        addError(checks, `${path}: duplicate destination ${quote(destination)}`, path);
-      }
-      destinations.add(destination);
-    }
-  }
-}
-
-function mountProblems(mount: unknown, kind: typeof MOUNT_KINDS[number]): string[] {
-  const problems: string[] = [];
-  const requirePath = (field: string) => {
-    const problem = pathProblem(`${kind}.${field}`, pickText(mount, `${kind}.${field}`));
-    if (problem !== undefined) problems.push(problem);
-  };
-  if (kind === "userVolume" && pickText(mount, "userVolume.name") === "") {
-    problems.push("userVolume.name is required");
-  }
-  if (kind === "hostPath") requirePath("source");
-  requirePath("destination");
-  const options = pickTexts(mount, `${kind}.options`);
-  for (const option of options) {
-    if (!MOUNT_OPTIONS.includes(option)) {
-      problems.push(`unsupported mount option ${quote(option)}`);
-    }
-  }
-  if (options.includes("ro") && options.includes("rw")) {
-    problems.push("mount options ro and rw are mutually exclusive");
-  }
-  return problems;
-}
-
-function pathProblem(what: string, path: string): string | undefined {
-  if (path === "") return `${what} is required`;
-  return path.startsWith("/") ? undefined : `${what} ${quote(path)} must be an absolute path`;
-}
-
 function checkSecurity(checks: Checks, value: Fields): void {
   const fail = (message: string) => addError(checks, message, "security");
   const profile = pickText(value, "security.profile") || "restricted";
   if (profile !== "restricted" && profile !== "privileged") {
     fail(`unsupported security profile ${quote(profile)}, expected restricted or privileged`);
   }
+  addProblem(checks, seccompProblem(value), "security.seccompProfile");
   const [added, dropped] = ["add", "drop"].map((field) =>
     pickTexts(value, `security.capabilities.${field}`)
   );
@@ -149,6 +107,20 @@ function checkSecurity(checks: Checks, value: Fields): void {
   }
 }
 
+function seccompProblem(value: Fields): string | undefined {
+  const path = "security.seccompProfile";
+  const type = pickText(value, path) || pickText(value, `${path}.type`) || "default";
+  const hasName = isPresent(value, `${path}.localhostProfile`);
+  const problem = hasName ? "only allowed" : "required";
+  return firstProblem([
+    !["default", "unconfined", "localhost"].includes(type),
+    `unsupported seccomp profile ${quote(type)}, expected default, unconfined or localhost`,
+  ], [
+    hasName !== (type === "localhost"),
+    `seccompProfile.localhostProfile is ${problem} with seccompProfile.type: localhost`,
+  ]);
+}
+
 function checkCapability(fail: (message: string) => void, field: string, name: string): void {
   const quoted = quote(name);
   if (name === "") fail(`${field}: capability name must not be empty`);
@@ -161,23 +133,14 @@ function checkCapability(fail: (message: string) => void, field: string, name: s
 }
 
 function checkLimits(checks: Checks, value: Fields): void {
-  const memory = pickText(value, "resources.limits.memory");
+  for (const field of ["memory", "swap"]) {
+    const size = pickText(value, `resources.limits.${field}`);
+    if (size === "" || isSize(size)) continue;
+    const message = `limits.${field} ${quote(size)} is not a valid size`;
+    addError(checks, message, `resources.limits.${field}`);
+  }
   const cpu = pickText(value, "resources.limits.cpu");
-  if (memory !== "" && !isSize(memory)) {
-    const message = `limits.memory ${quote(memory)} is not a valid size`;
-    addError(checks, message, "resources.limits.memory");
-  }
-  if (cpu === "") return;
-  const problem = !cpu.endsWith("m")
-    ? "must be expressed in millicores, e.g. 1500m"
-    : !/^\d+m$/.test(cpu)
-    ? "is not a valid millicore quantity"
-    : Number(cpu.slice(0, -1)) === 0
-    ? "must be greater than zero"
-    : undefined;
-  if (problem !== undefined) {
-    addError(checks, `limits.cpu ${quote(cpu)} ${problem}`, "resources.limits.cpu");
-  }
+  if (cpu !== "") addProblem(checks, millicoresProblem(cpu), "resources.limits.cpu", "limits.cpu ");
 }
 
 function isSize(text: string): boolean {
@@ -186,26 +149,5 @@ function isSize(text: string): boolean {
     return true;
   } catch {
     return false;
-  }
-}
-
-const NETWORK_CONDITIONS = ["addresses", "connectivity", "hostname", "etcfiles"];
-
-function checkDependencies(checks: Checks, value: Fields, name: string): void {
-  const fail = (message: string) => addError(checks, message, "dependsOn");
-  for (const path of pickTexts(value, "dependsOn.paths")) {
-    const problem = pathProblem("dependsOn.paths entry", path);
-    if (problem !== undefined) fail(problem);
-  }
-  for (const condition of pickTexts(value, "dependsOn.networks")) {
-    if (!NETWORK_CONDITIONS.includes(condition)) {
-      fail(`unsupported dependsOn.networks condition ${quote(condition)}`);
-    }
-  }
-  for (
-    const other of pickList(value, "dependsOn.containers").map((each) => pickText(each, "name"))
-  ) {
-    if (other === "") fail("dependsOn.containers entry must not be empty");
-    else if (other === name) fail(`container ${quote(name)} cannot depend on itself`);
   }
 }

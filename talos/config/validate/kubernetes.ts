@@ -1,25 +1,31 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Checks of documents about Kubernetes.
+ * Checks of documents about Kubernetes and its etcd.
  *
  * @module
  */
 
-import { TALOS_ROLES } from "../secrets/certificates.ts";
 import {
   addError,
+  addErrors,
+  addProblem,
   addWarning,
   type Checks,
+  checkSubnetList,
   type DocumentCheck,
   endpointProblem,
-  isSubnet,
+  firstProblem,
+  isPresent,
+  isRepeated,
   pick,
   pickEntries,
+  pickList,
   pickNumber,
   pickText,
   pickTexts,
   quote,
+  requireName,
   splitUrl,
 } from "./checks.ts";
 import type { Fields } from "../schema/decode.ts";
@@ -30,14 +36,23 @@ import {
   subdomainProblem,
   taintProblems,
 } from "./kubernetes_names.ts";
-import { decodePem } from "../secrets/pem.ts";
+import { checkAuthority, privateKeyProblem } from "./certificates.ts";
 import { AUTHORIZER_TYPES, resourceProblem } from "./cluster.ts";
-import { PROTECTED_KUBELET_FIELDS } from "./v1alpha1.ts";
+import { isTalosRole, PROTECTED_KUBELET_FIELDS } from "./v1alpha1.ts";
 import { checkSubnets } from "./subnets.ts";
+import { checkAuthenticationWebhook, checkAuthorizerWebhook } from "./webhooks.ts";
 
 /** Checks by kind. */
 export const KUBERNETES_CHECKS: Readonly<Record<string, DocumentCheck>> = {
-  KubeAPIServerCAConfig: (checks, value) => checkAuthority(checks, value),
+  EtcdCAConfig: (checks, value) => {
+    addErrors(checks, [!isPresent(value, "issuingCA"), "issuingCA", "issuing CA is required"]);
+    checkAuthority(checks, value);
+  },
+  EtcdMemberConfig: (checks, value) => {
+    checkSubnetList(checks, value, "advertisedSubnets", "etcd advertised subnet");
+    checkSubnetList(checks, value, "listenSubnets", "etcd listen subnet");
+  },
+  KubeAPIServerCAConfig: checkAuthority,
   KubeAPIServerConfig: checkApiServer,
   KubeAdmissionControlConfig: (checks, value) => {
     if (pickText(value, "name") !== "") return;
@@ -49,6 +64,7 @@ export const KUBERNETES_CHECKS: Readonly<Record<string, DocumentCheck>> = {
     }
     checkAuthority(checks, value);
   },
+  KubeAuthenticationWebhookConfig: checkAuthenticationWebhook,
   KubeAuthorizerConfig: checkAuthorizer,
   KubeClusterConfig: (checks, value) => {
     if (pickText(value, "clusterName") === "") {
@@ -63,6 +79,7 @@ export const KUBERNETES_CHECKS: Readonly<Record<string, DocumentCheck>> = {
   },
   KubeControllerManagerConfig: (checks, value) =>
     checkPod(checks, value, "kube-controller-manager"),
+  KubeCredentialProviderConfig: checkCredentialProvider,
   KubeEtcdEncryptionConfig: (checks, value) => {
     if (pickEntries(value, "config").length > 0) return;
     addError(checks, "etcd encryption config is required", "config");
@@ -81,6 +98,11 @@ export const KUBERNETES_CHECKS: Readonly<Record<string, DocumentCheck>> = {
       addError(checks, "flannel backend type must be specified", "backendType");
     }
     checkResources(checks, value);
+    for (const argument of isPresent(value, "healthzPort") ? pickTexts(value, "extraArgs") : []) {
+      if (!/^-*healthz-(?:port|ip)(?:=|$)/.test(argument)) continue;
+      const problem = `${quote(argument)} can't be used together with healthzPort`;
+      addError(checks, `flannel extra argument ${problem}`, "extraArgs");
+    }
   },
   KubeInlineManifestConfig: (checks, value) => checkObjectName(checks, value, "manifest"),
   KubeNetworkConfig: checkSubnets,
@@ -96,9 +118,12 @@ export const KUBERNETES_CHECKS: Readonly<Record<string, DocumentCheck>> = {
     const key = pickText(value, "issuer.privateKey");
     const path = "issuer.privateKey";
     if (key === "") addError(checks, "service issuer private key is required", path);
-    else if (blocksOf(key).length === 0) {
-      addError(checks, "service issuer private key is invalid: failed to parse PEM block", path);
-    }
+    else {addProblem(
+        checks,
+        privateKeyProblem(key),
+        path,
+        "service issuer private key is invalid: ",
+      );}
     if (pickText(value, "issuer.issuerURL") === "") {
       addError(checks, "service issuer URL is required", "issuer.issuerURL");
     }
@@ -110,8 +135,12 @@ export const KUBERNETES_CHECKS: Readonly<Record<string, DocumentCheck>> = {
     }
   },
   KubeTalosAPIAccessConfig: (checks, value) => {
+    if (pickList(value, "allowedRoles").length === 0) {
+      const message = "no roles are allowed in .allowedRoles, so access is blocked";
+      addWarning(checks, message, "allowedRoles");
+    }
     for (const role of pickTexts(value, "allowedRoles")) {
-      if ((TALOS_ROLES as readonly string[]).includes(role)) continue;
+      if (isTalosRole(checks, role)) continue;
       addError(checks, `invalid role ${quote(role)} in .allowedRoles`, "allowedRoles");
     }
   },
@@ -120,60 +149,18 @@ export const KUBERNETES_CHECKS: Readonly<Record<string, DocumentCheck>> = {
       addError(checks, "kubelet image cannot be empty", "image");
     }
     for (const field of PROTECTED_KUBELET_FIELDS) {
-      if (pick(value, `config.${field}`) === undefined) continue;
+      if (!pickEntries(value, "config").some(([key]) => key === field)) continue;
       const message = `kubelet configuration field ${quote(field)} can't be overridden`;
       addError(checks, message, `config.${field}`);
     }
   },
 };
 
-/** The labels of the PEM blocks in a text; empty if it is not PEM. */
-function blocksOf(pem: string): readonly string[] {
-  try {
-    return decodePem(pem).map(({ label }) => label);
-  } catch {
-    return [];
-  }
-}
-
-/** Why a text is not a PEM certificate, or `undefined`. */
-function certificateProblem(pem: string): string | undefined {
-  const labels = blocksOf(pem);
-  if (labels.length === 0) return "no PEM blocks found";
-  const other = labels.find((label) => label !== "CERTIFICATE");
-  return other === undefined
-    ? undefined
-    : `unexpected PEM block type ${quote(other)}, expected one of ["CERTIFICATE"]`;
-}
-
-function checkAuthority(checks: Checks, value: Fields): void {
-  const issuing = pick(value, "issuingCA");
-  if (issuing !== undefined) {
-    const problem = pemPairProblem(issuing);
-    if (problem !== undefined) addError(checks, `issuing CA: ${problem}`, "issuingCA");
-  }
-  for (const [i, authority] of pickTexts(value, "acceptedCAs").entries()) {
-    const problem = certificateProblem(authority);
-    if (problem !== undefined) {
-      addError(checks, `accepted CA #${i}: ${problem}`, `acceptedCAs[${i}]`);
-    }
-  }
-}
-
-/** Why a certificate and its key in PEM are refused, or `undefined`. */
-export function pemPairProblem(authority: unknown): string | undefined {
-  const [cert, key] = [pickText(authority, "cert"), pickText(authority, "key")];
-  if (cert === "") return "certificate is required";
-  if (key === "") return "key is required";
-  const problem = certificateProblem(cert);
-  if (problem !== undefined) return `certificate: ${problem}`;
-  return blocksOf(key).length === 0 ? "key: no PEM blocks found" : undefined;
-}
-
 /** kube-apiserver flags that must be set through a dedicated document instead. */
-const DENIED_ARGUMENTS: readonly (readonly [prefix: string, instead: string])[] = [
+const DENIED_ARGUMENTS: readonly (readonly [prefix: string, instead: string, since?: number])[] = [
   ["anonymous-auth", "use KubeAuthenticationConfig"],
   ["authentication-config", "use KubeAuthenticationConfig"],
+  ["authentication-token-webhook-", "use KubeAuthenticationWebhookConfig", 15],
   ["authorization-config", "use KubeAuthorizerConfig"],
   ["authorization-mode", "use KubeAuthorizerConfig"],
   ["authorization-webhook-", "use KubeAuthorizerConfig"],
@@ -184,9 +171,9 @@ function checkApiServer(checks: Checks, value: Fields): void {
   if (pickText(value, "image") === "") {
     addError(checks, "kube-apiserver image cannot be empty", "image");
   }
-  for (const [prefix, instead] of DENIED_ARGUMENTS) {
+  for (const [prefix, instead, since = 0] of DENIED_ARGUMENTS) {
     for (const [argument] of pickEntries(value, "extraArgs")) {
-      if (!argument.startsWith(prefix)) continue;
+      if (checks.minor < since || !argument.startsWith(prefix)) continue;
       const message = `kube-apiserver extra argument ${quote(argument)} is not allowed: ${instead}`;
       addError(checks, message, `extraArgs.${argument}`);
     }
@@ -208,7 +195,8 @@ function checkPod(checks: Checks, value: Fields, name: string): void {
 function checkAuthorizer(checks: Checks, value: Fields): void {
   const type = pickText(value, "type");
   const hasWebhook = pickEntries(value, "webhook").length > 0;
-  if (pickText(value, "name") === "") addError(checks, "authorizer name is required", "name");
+  if (checks.minor >= 15) checkObjectName(checks, value, "authorizer");
+  else requireName(checks, value, "authorizer name is required");
   if (type === "") addError(checks, "authorizer type is required", "type");
   if (!AUTHORIZER_TYPES.includes(type)) {
     const allowed = AUTHORIZER_TYPES.join(" ");
@@ -218,7 +206,7 @@ function checkAuthorizer(checks: Checks, value: Fields): void {
   if (type === "Webhook" && !hasWebhook) {
     const message = "authorizer webhook configuration is required for Webhook authorizer type";
     addError(checks, message, "webhook");
-  }
+  } else if (checks.minor >= 15) checkAuthorizerWebhook(checks, value);
   if (type !== "Webhook" && hasWebhook) {
     const message = "authorizer webhook configuration is not allowed non-Webhook authorizer types";
     addWarning(checks, message, "webhook");
@@ -233,11 +221,7 @@ function checkObjectName(checks: Checks, value: Fields, what: string): void {
 }
 
 function checkNode(checks: Checks, value: Fields): void {
-  for (const subnet of pickTexts(value, "nodeIP.validSubnets")) {
-    if (isSubnet(subnet)) continue;
-    const message = `nodeIP subnet is not valid: ${quote(subnet.replace(/^!/, ""))}`;
-    addError(checks, message, "nodeIP.validSubnets");
-  }
+  checkSubnetList(checks, value, "nodeIP.validSubnets", "nodeIP subnet");
   for (
     const [field, findProblems] of [
       ["labels", labelProblems],
@@ -274,4 +258,19 @@ function checkProxy(checks: Checks, value: Fields): void {
     );
   }
   checkResources(checks, value);
+}
+
+function checkCredentialProvider(checks: Checks, value: Fields): void {
+  const names = pickList(value, "configFiles").map((file) => pickText(file, "name"));
+  if (names.length > 0 && !isPresent(value, "configuration")) {
+    addError(checks, "configFiles can only be used together with configuration", "configFiles");
+  }
+  for (const [i, name] of names.entries()) {
+    const problem = firstProblem(
+      [name === "", "file name is required"],
+      [/^\.|[/\\]/.test(name), `file name ${quote(name)} must be a plain file name`],
+      [isRepeated(names, i), `duplicate file name ${quote(name)}`],
+    );
+    addProblem(checks, problem, `configFiles[${i}]`, `configFiles[${i}]: `);
+  }
 }

@@ -13,7 +13,7 @@ const NAME = /^(?:[A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]$/;
 const MAX_SUBDOMAIN_LENGTH = 253;
 const MAX_NAME_LENGTH = 63;
 const MAX_ANNOTATION_BYTES = 256 << 10;
-const RESERVED_ANNOTATION = "talos.dev/owned-annotations";
+const RESERVED_ANNOTATION = /^talos\.dev\/owned-(?:annotations|labels|taints)$/;
 const TAINT_EFFECTS = new Set(["NoSchedule", "PreferNoSchedule", "NoExecute"]);
 
 /** Why a text is not a DNS subdomain, or `undefined`. */
@@ -68,7 +68,7 @@ export function annotationProblems(annotations: Entries): string[] {
     // Keys of annotations are compared without regard to case.
     const problem = qualifiedNameProblem(key.toLowerCase());
     if (problem !== undefined) return [problem];
-    return key === RESERVED_ANNOTATION ? [`annotation ${JSON.stringify(key)} is reserved`] : [];
+    return RESERVED_ANNOTATION.test(key) ? [`annotation ${JSON.stringify(key)} is reserved`] : [];
   });
   return size > MAX_ANNOTATION_BYTES
     ? [...problems, `total annotation size exceeds limit of ${MAX_ANNOTATION_BYTES} bytes`]

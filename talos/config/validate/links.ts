@@ -6,14 +6,19 @@
  * @module
  */
 
-import { celProblem } from "../../../lib/lang/cel/check.ts";
 import { canonicalAddress } from "../../../lib/lang/ip.ts";
-import { CEL_ENVIRONMENTS } from "./cel_environments.ts";
+import { expressionProblem } from "./cel_environments.ts";
 import {
   addError,
+  addErrors,
+  addProblem,
   addWarning,
   type Checks,
   type DocumentCheck,
+  firstProblem,
+  isFrom,
+  isPresent,
+  maskPrefix,
   pick,
   pickList,
   pickNumber,
@@ -24,6 +29,7 @@ import {
 } from "./checks.ts";
 import type { Fields } from "../schema/decode.ts";
 import { wireguardKeyProblem } from "./interfaces.ts";
+import { linkNameProblem } from "./values.ts";
 
 /** Checks by kind. */
 export const LINK_CHECKS: Readonly<Record<string, DocumentCheck>> = {
@@ -39,6 +45,14 @@ export const LINK_CHECKS: Readonly<Record<string, DocumentCheck>> = {
   Layer2VIPConfig: checkSharedAddress,
   LinkAliasConfig: checkLinkAlias,
   LinkConfig: checkLink,
+  MacVLANConfig: (checks, value) => {
+    checkLink(checks, value);
+    addErrors(checks, [!isPresent(value, "parent"), "parent", "parent must be specified"], [
+      pickText(value, "mode") === "source",
+      "mode",
+      "macvlan mode source requires a list of MAC addresses, which is not supported yet",
+    ]);
+  },
   VLANConfig: (checks, value) => {
     requireName(checks, value);
     const id = pickNumber(value, "vlanID");
@@ -56,10 +70,11 @@ export const LINK_CHECKS: Readonly<Record<string, DocumentCheck>> = {
     }
     checkLinkAddresses(checks, value);
   },
+  VXLANConfig: checkVxlan,
   VethConfig: (checks, value) => {
     const peer = pickText(value, "peer.name");
-    checkVethName(checks, pickText(value, "name"), "name", "name");
-    checkVethName(checks, peer, "peer name", "peer.name");
+    addProblem(checks, linkNameProblem(pickText(value, "name")), "name", "name ");
+    addProblem(checks, linkNameProblem(peer), "peer.name", "peer name ");
     if (peer !== "" && peer === pickText(value, "name")) {
       addError(checks, "name and peer name must be different", "peer.name");
     }
@@ -86,6 +101,12 @@ function checkLinkAddresses(checks: Checks, link: unknown, prefix = ""): void {
     else if (isUnspecified(address)) {
       addError(checks, `address ${i} must be a valid IP address`, path);
     }
+    const scope = pickText(item, "scope") || "global";
+    const problem = firstProblem(
+      [!["global", "link", "host"].includes(scope), ", must be one of: global, link, host"],
+      [scope !== "global" && address.includes(":"), " for IPv6 addresses"],
+    );
+    addProblem(checks, problem, `${path}.scope`, `address ${i} scope "${scope}" is not supported`);
   }
   for (const [i, route] of pickList(link, "routes").entries()) {
     for (
@@ -98,7 +119,16 @@ function checkLinkAddresses(checks: Checks, link: unknown, prefix = ""): void {
       const message = `route ${i} ${field} must be a valid IP ${what}`;
       addError(checks, message, `${prefix}routes[${i}].${field}`);
     }
+    const path = `${prefix}routes[${i}].destination`;
+    warnOfHostBits(checks, pickText(route, "destination"), `route ${i} destination`, path);
   }
+}
+
+/** Warns of a route's destination that is not the first address of its network. */
+export function warnOfHostBits(checks: Checks, prefix: string, what: string, path: string): void {
+  if (checks.minor < 15 || prefix === "" || prefix === maskPrefix(prefix)) return;
+  const installed = `the route is installed to ${maskPrefix(prefix)}`;
+  addWarning(checks, `${what} ${prefix} has host bits set, ${installed}`, path);
 }
 
 function checkBond(checks: Checks, value: Fields): void {
@@ -108,7 +138,7 @@ function checkBond(checks: Checks, value: Fields): void {
   if (links.length === 0) addError(checks, "at least one link must be specified", "links");
   if (pick(value, "bondMode") === undefined) {
     addError(checks, "bond mode must be specified", "bondMode");
-  } else if (mode === "802.3ad") {
+  } else if (mode === "802.3ad" && isFrom(checks, "1.12.3")) {
     for (const field of ["miimon", "updelay", "downdelay"]) {
       if (pick(value, field) !== undefined) continue;
       addWarning(checks, `${field} was not specified for 802.3ad bond`, field);
@@ -125,7 +155,7 @@ function checkBond(checks: Checks, value: Fields): void {
     if (mode !== "" && !usesPrimary) {
       addError(checks, `primary link is not supported in ${quote(mode)} bond mode`, "primary");
     }
-  } else if (pick(value, "primaryReselect") !== undefined && usesPrimary) {
+  } else if (checks.minor >= 15 && isPresent(value, "primaryReselect") && usesPrimary) {
     addWarning(
       checks,
       "primaryReselect has no effect unless primary is specified",
@@ -151,31 +181,35 @@ function checkSharedAddress(checks: Checks, value: Fields): void {
 function checkLinkAlias(checks: Checks, value: Fields): void {
   const name = pickText(value, "name");
   requireName(checks, value);
-  if (name.includes("%") && !/^[^%]+%d$/.test(name)) {
+  if (checks.minor >= 13 && name.includes("%") && !/^[^%]+%d$/.test(name)) {
     const message = `name ${quote(name)} contains an invalid format verb, use %d suffix`;
     addError(checks, message, "name");
   }
   const match = pickText(value, "selector.match");
-  const problem = match === "" ? undefined : celProblem(match, CEL_ENVIRONMENTS.link);
+  const problem = expressionProblem(checks, value, "selector.match", "link");
   if (match === "") addError(checks, "link selector is required", "selector");
   if (problem !== undefined) {
     addError(checks, `link selector is invalid: ${problem}`, "selector.match");
   }
 }
 
-function checkVethName(checks: Checks, name: string, what: string, path: string): void {
-  const problem = name === ""
-    ? "must be specified"
-    : new TextEncoder().encode(name).length > 15
-    ? "must not exceed 15 bytes"
-    : name === "." || name === ".."
-    ? `must not be ${quote(name)}`
-    : /[/:]/.test(name)
-    ? "must not contain '/' or ':'"
-    : /[\p{C}\p{Z}]/u.test(name)
-    ? "must not contain whitespace or non-printable characters"
-    : undefined;
-  if (problem !== undefined) addError(checks, `${what} ${problem}`, path);
+function checkVxlan(checks: Checks, value: Fields): void {
+  const id = pickNumber(value, "id");
+  checkLink(checks, value);
+  addErrors(
+    checks,
+    [id === 0, "id", "id must be specified"],
+    [id >= 2 ** 24, "id", "id must not exceed 16777215 (24-bit VNI)"],
+    [!isPresent(value, "parent"), "parent", "parent must be specified"],
+    [
+      isPresent(value, "local") && isPresent(value, "group"),
+      "group",
+      "only one of local or group can be specified",
+    ],
+    [isUnspecified(pickText(value, "local")), "local", "local must not be an unspecified address"],
+    [isUnspecified(pickText(value, "group")), "group", "group must not be an unspecified address"],
+    [pick(value, "port") === 0, "port", "port must not be 0"],
+  );
 }
 
 function checkWireguard(checks: Checks, value: Fields): void {

@@ -9,12 +9,18 @@
 import { canonicalAddress, canonicalPrefix } from "../../../lib/lang/ip.ts";
 import {
   addError,
+  addErrors,
+  addProblem,
   addWarning,
   type Checks,
+  checkSubnetList,
   type DocumentCheck,
-  isSubnet,
+  firstProblem,
+  isFrom,
+  isPresent,
   isTrue,
   pick,
+  pickEntries,
   pickList,
   pickNumber,
   pickText,
@@ -24,6 +30,10 @@ import {
   splitUrl,
 } from "./checks.ts";
 import type { Fields } from "../schema/decode.ts";
+import { checkBgpInstance, maskedPrefixProblem } from "./bgp.ts";
+import { expressionProblem } from "./cel_environments.ts";
+import { warnOfHostBits } from "./links.ts";
+import { checkTimeSync } from "./time_sources.ts";
 import { MIN_KUBESPAN_MTU } from "./v1alpha1.ts";
 
 /** Checks by kind. */
@@ -37,20 +47,21 @@ export const NETWORK_CHECKS: Readonly<Record<string, DocumentCheck>> = {
         quote(name)
       }): ${reason}`;
       addError(checks, message, "name");
-    }
+    } else warnOfHostBits(checks, canonicalPrefix(name) ?? "", "destination", "name");
   },
-  BGPInstanceConfig: (checks, value) => {
-    requireName(checks, value);
-    if (pickNumber(value, "localASN") === 0) {
-      addError(checks, "localASN must be specified", "localASN");
-    }
-    if (pickList(value, "neighbors").length === 0) {
-      addWarning(checks, "BGPInstanceConfig has no neighbors configured", "neighbors");
-    }
-  },
+  BGPInstanceConfig: checkBgpInstance,
   DHCPv4Config: checkDhcp,
   DHCPv6Config: checkDhcp,
-  EthernetConfig: (checks, value) => requireName(checks, value, "name is required"),
+  EthernetConfig: (checks, value) => {
+    requireName(checks, value, "name is required");
+    addErrors(checks, [
+      isPresent(value, "flowControl") && pickEntries(value, "flowControl").length === 0,
+      "flowControl",
+      "flowControl must set at least one of rx, tx or autoneg",
+    ]);
+    const problem = expressionProblem(checks, value, "selector.match", "link");
+    addProblem(checks, problem, "selector.match", "link selector is invalid: ");
+  },
   HTTPProbeConfig: (checks, value) => {
     requireName(checks, value, "probe name is required");
     const { scheme, host } = splitUrl(pickText(value, "url"));
@@ -70,15 +81,26 @@ export const NETWORK_CHECKS: Readonly<Record<string, DocumentCheck>> = {
     if (pick(value, "mtu") !== undefined && mtu < MIN_KUBESPAN_MTU) {
       addError(checks, `kubespan link MTU must be at least ${MIN_KUBESPAN_MTU}`, "mtu");
     }
-    for (const subnet of pickTexts(value, "filters.endpoints")) {
-      if (isSubnet(subnet)) continue;
-      const message = `KubeSpan endpoint filter is not valid: ${quote(subnet.replace(/^!/, ""))}`;
-      addError(checks, message, "filters.endpoints");
+    checkSubnetList(checks, value, "filters.endpoints", "KubeSpan endpoint filter");
+    checkSubnetList(checks, value, "filters.peerEndpoints", "KubeSpan peer endpoint filter");
+  },
+  NetworkLinkIngressConfig: (checks, value) => {
+    requireName(checks, value, "link name must be specified");
+    const prefixes = pickTexts(value, "destinationAddresses");
+    if (isPresent(value, "destinationAddresses") && prefixes.length === 0) {
+      const message = `network link ingress ${quote(pickText(value, "name"))}: empty ` +
+        "destinationAddresses drops all traffic on the link";
+      addWarning(checks, message, "destinationAddresses");
+    }
+    for (const [i, prefix] of prefixes.entries()) {
+      const path = `destinationAddresses[${i}]`;
+      addProblem(checks, maskedPrefixProblem(prefix), path, `${path}: `);
     }
   },
   NetworkRuleConfig: checkRule,
   ResolverConfig: checkResolver,
   RoutingRuleConfig: checkRoutingRule,
+  StaticEndpointsConfig: checkStaticEndpoints,
   StaticHostConfig: (checks, value) => {
     requireName(checks, value, "name is required");
     if (canonicalAddress(pickText(value, "name")) === undefined) {
@@ -87,6 +109,7 @@ export const NETWORK_CHECKS: Readonly<Record<string, DocumentCheck>> = {
     if (pickList(value, "hostnames").length === 0) {
       addError(checks, "at least one hostname is required", "hostnames");
     }
+    warnOfNames(checks, pickTexts(value, "hostnames"), "hostnames", "be ignored");
   },
   TCPProbeConfig: (checks, value) => {
     requireName(checks, value, "probe name is required");
@@ -113,7 +136,8 @@ function checkDhcp(checks: Checks, value: Fields): void {
 function checkHostname(checks: Checks, value: Fields): void {
   const auto = pick(value, "auto");
   const hostname = pickText(value, "hostname");
-  if (auto === undefined && hostname === "") {
+  const mayBeOff = isFrom(checks, "1.12.9", "1.13.3");
+  if ((auto === undefined || auto === "off" && !mayBeOff) && hostname === "") {
     addError(checks, "either 'auto' or 'hostname' must be set", "hostname");
   }
   if (auto !== undefined && auto !== "off" && hostname !== "") {
@@ -125,6 +149,43 @@ function checkHostname(checks: Checks, value: Fields): void {
   const [label = ""] = hostname.split(".");
   if (label.length === 0 || label.length > 63) {
     addError(checks, `invalid hostname ${quote(label)}`, "hostname");
+  }
+  warnOfNames(checks, [hostname], "hostname", "not be written to /etc/hosts");
+}
+
+function dnsNameProblem(name: string): string | undefined {
+  const at = name.search(/[^!-~\x80-\uffff]/);
+  if (at < 0) return undefined;
+  const character = JSON.stringify(name[at]).slice(1, -1);
+  return `name ${quote(name)} contains invalid character '${character}' at position ${at}`;
+}
+
+function warnOfNames(checks: Checks, names: readonly string[], path: string, fate: string): void {
+  if (!isFrom(checks, "1.13.11", "1.14.2")) return;
+  for (const problem of names.flatMap((name) => dnsNameProblem(name) ?? [])) {
+    addWarning(checks, `${path}: ${problem}, it will ${fate}`, path);
+  }
+}
+
+function checkStaticEndpoints(checks: Checks, value: Fields): void {
+  const addresses = pickTexts(value, "addresses");
+  const hostnames = pickTexts(value, "hostnames");
+  if (addresses.length + hostnames.length === 0) {
+    addError(checks, "at least one address or hostname is required", "addresses");
+  }
+  for (const address of addresses.filter((each) => ["", "0.0.0.0", "::"].includes(each))) {
+    addError(checks, `invalid address ${quote(address)}`, "addresses");
+  }
+  for (const name of hostnames) {
+    const what = `hostname ${quote(name)}`;
+    const isAddress = canonicalAddress(name) !== undefined;
+    const problem = firstProblem(
+      [name === "", "hostname can't be empty"],
+      [isAddress, `${what} is an IP address, it should be listed in addresses`],
+      [name.length > 253, `${what} is too long: ${name.length}`],
+      [/[:/]/.test(name), `${what} should not include a port or a scheme`],
+    );
+    addProblem(checks, problem ?? dnsNameProblem(name), "hostnames");
   }
 }
 
@@ -164,6 +225,18 @@ function checkResolver(checks: Checks, value: Fields): void {
     const message = `hostDNS.${field} cannot be enabled when hostDNS.enabled is false`;
     addError(checks, message, `hostDNS.${field}`);
   }
+  const level = pickText(value, "hostDNS.logLevel");
+  const path = "hostDNS.logLevel";
+  addErrors(
+    checks,
+    [!isOn && level !== "", path, `${path} cannot be set when hostDNS.enabled is false`],
+    [
+      !["", "debug", "info", "warn", "error"].includes(level),
+      path,
+      `${path} ${quote(level)} is invalid, must be one of: debug, info, warn, error`,
+    ],
+  );
+  warnOfNames(checks, pickTexts(value, "searchDomains.domains"), "searchDomains", "be ignored");
   const servers = pickList(value, "nameservers");
   let encrypted = 0;
   for (const [i, server] of servers.entries()) {
@@ -175,7 +248,7 @@ function checkResolver(checks: Checks, value: Fields): void {
       const want = protocol === "Do53" ? "must be empty" : "must be set";
       addError(checks, `tlsServerName ${want} when protocol is ${protocol}: entry ${i}`, path);
     }
-    if (pickText(server, "address") === "") {
+    if (checks.minor >= 14 && pickText(server, "address") === "") {
       addError(checks, `nameserver address must be a valid IP: entry ${i}`, path);
     }
   }
@@ -234,19 +307,5 @@ function checkProbe(checks: Checks, value: Fields, what: string): void {
   if (threshold < 0) {
     const message = `probe failure threshold cannot be negative: ${threshold}`;
     addError(checks, message, "failureThreshold");
-  }
-}
-
-function checkTimeSync(checks: Checks, value: Fields): void {
-  if (pickText(value, "bootTimeout").startsWith("-")) {
-    addError(checks, "bootTimeout cannot be negative", "bootTimeout");
-  }
-  if (pick(value, "ntp") !== undefined && pick(value, "ptp") !== undefined) {
-    addError(checks, "only one of ntp or ptp configuration can be specified", "ptp");
-  }
-  if (!isTrue(value, "ntp.useNTS")) return;
-  for (const server of pickTexts(value, "ntp.servers")) {
-    if (canonicalAddress(server) === undefined) continue;
-    addError(checks, `NTS requires hostnames, not IP addresses: ${quote(server)}`, "ntp.servers");
   }
 }

@@ -1,16 +1,27 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Checks of documents about LVM and RAID.
+ * Checks of documents about LVM, RAID and storage pools.
  *
  * @module
  */
 
-import { celProblem } from "../../../lib/lang/cel/check.ts";
-import { CEL_ENVIRONMENTS } from "./cel_environments.ts";
-import { addError, type Checks, type DocumentCheck, pick, pickNumber, pickText } from "./checks.ts";
+import { expressionProblem } from "./cel_environments.ts";
+import {
+  addError,
+  addErrors,
+  addProblem,
+  type Checks,
+  type DocumentCheck,
+  isFrom,
+  isPresent,
+  pick,
+  pickNumber,
+  pickText,
+} from "./checks.ts";
 import type { Fields } from "../schema/decode.ts";
 import { parseBytes } from "../schema/scalars.ts";
+import { poolNameProblem } from "./values.ts";
 
 /** Checks by kind. */
 export const STORAGE_CHECKS: Readonly<Record<string, DocumentCheck>> = {
@@ -22,6 +33,10 @@ export const STORAGE_CHECKS: Readonly<Record<string, DocumentCheck>> = {
   RAIDArrayConfig: (checks, value) => {
     checkName(checks, value, 32);
     checkSelector(checks, value);
+  },
+  StoragePoolConfig: (checks, value) => {
+    addProblem(checks, poolNameProblem(pickText(value, "name")), "name");
+    addErrors(checks, [!isPresent(value, "volume.name"), "volume.name", "volume.name is required"]);
   },
 };
 
@@ -40,7 +55,12 @@ function checkName(checks: Checks, value: Fields, maxLength: number): void {
 function checkSelector(checks: Checks, value: Fields): void {
   const path = "provisioning.volumeSelector.match";
   const match = pickText(value, path);
-  const problem = match === "" ? undefined : celProblem(match, CEL_ENVIRONMENTS.member);
+  const problem = expressionProblem(
+    checks,
+    value,
+    path,
+    isFrom(checks, "1.14.1") ? "member" : "volume",
+  );
   if (match === "") addError(checks, `${path} is required`, path);
   if (problem !== undefined) addError(checks, `${path}: ${problem}`, path);
 }

@@ -7,10 +7,10 @@
  */
 
 import { parseDuration } from "../../../lib/lang/duration.ts";
-import { celProblem } from "../../../lib/lang/cel/check.ts";
-import { CEL_ENVIRONMENTS } from "./cel_environments.ts";
+import { expressionProblem } from "./cel_environments.ts";
 import {
   addError,
+  addErrors,
   addWarning,
   type Checks,
   type DocumentCheck,
@@ -25,19 +25,23 @@ import {
 } from "./checks.ts";
 import type { Fields } from "../schema/decode.ts";
 import { qualifiedNameProblem } from "./kubernetes_names.ts";
-import { decodePem, encodePem } from "../secrets/pem.ts";
-import { parseCertificate } from "../secrets/pki.ts";
 import { wireguardKeyProblem } from "./interfaces.ts";
-import { pemPairProblem } from "./kubernetes.ts";
+import { hasCertificate, pemPairProblem } from "./certificates.ts";
+import { checkEtcFile, checkExtensionService } from "./host_files.ts";
+import { checkRuntimeSpec, checkSeccompProfile } from "./oci_spec.ts";
 
 /** Shortest time after which a watchdog may fire, in seconds. */
 const MIN_WATCHDOG_TIMEOUT_S = 10;
 
 /** Checks by kind. */
 export const SYSTEM_CHECKS: Readonly<Record<string, DocumentCheck>> = {
+  CRIBaseRuntimeSpecConfig: (checks, value) => checkRuntimeSpec(checks, value, "overrides"),
   CRICustomizationConfig: (checks, value) => {
     const problem = qualifiedNameProblem(pickText(value, "name"));
     if (problem !== undefined) addError(checks, `invalid name: ${problem}`, "name");
+    if (value.name === "customization") {
+      addError(checks, 'name "customization" is reserved for the legacy CRI customization', "name");
+    }
   },
   DiscoveryIdentityConfig: (checks, value) => {
     const secret = pickText(value, "clusterSecret");
@@ -75,6 +79,7 @@ export const SYSTEM_CHECKS: Readonly<Record<string, DocumentCheck>> = {
       addError(checks, `invalid environment variable name: ${shown}`, "variables");
     }
   },
+  EtcFileConfig: checkEtcFile,
   EventSinkConfig: (checks, value) => {
     const endpoint = pickText(value, "endpoint");
     if (/^(?:\[[^[\]]*\]|[^:[\]]*):[^:[\]]*$/.test(endpoint)) return;
@@ -104,6 +109,10 @@ export const SYSTEM_CHECKS: Readonly<Record<string, DocumentCheck>> = {
     if (problem !== undefined) {
       addError(checks, problem, pickText(value, "name") === "" ? "name" : "url");
     }
+    for (const [tag] of pickEntries(value, "extraTags")) {
+      if (!/^(?:facility|seq|clock|priority|msg|talos-time|talos-level)$/.test(tag)) continue;
+      addError(checks, `extra tag ${quote(tag)} is reserved`, "extraTags");
+    }
   },
   OOMConfig: (checks, value) => {
     for (
@@ -112,10 +121,7 @@ export const SYSTEM_CHECKS: Readonly<Record<string, DocumentCheck>> = {
         ["cgroupRankingExpression", "cgroup scoring", "oomRanking"],
       ] as const
     ) {
-      const expression = pickText(value, field);
-      const problem = expression === ""
-        ? undefined
-        : celProblem(expression, CEL_ENVIRONMENTS[place]);
+      const problem = expressionProblem(checks, value, field, place);
       if (problem !== undefined) {
         addError(checks, `OOM ${what} expression is invalid: ${problem}`, field);
       }
@@ -151,6 +157,7 @@ export const SYSTEM_CHECKS: Readonly<Record<string, DocumentCheck>> = {
     }
   },
   RegistryTLSConfig: checkRegistryTls,
+  SeccompProfileConfig: checkSeccompProfile,
   SideroLinkConfig: (checks, value) => {
     const url = pickText(value, "apiUrl");
     const { scheme, path } = splitUrl(url);
@@ -163,6 +170,10 @@ export const SYSTEM_CHECKS: Readonly<Record<string, DocumentCheck>> = {
       : undefined;
     if (problem !== undefined) addError(checks, problem, "apiUrl");
   },
+  SysfsConfig: (checks, value) => {
+    const hasEmptyKey = pickEntries(value, "params").some(([key]) => key === "");
+    addErrors(checks, [hasEmptyKey, "params", "sysfs key cannot be empty"]);
+  },
   UnattendedInstallConfig: (checks, value) => {
     if (pickText(value, "installer.image") === "") {
       const message = "installer.image is not set, if Talos is not booted from asset built by " +
@@ -171,7 +182,7 @@ export const SYSTEM_CHECKS: Readonly<Record<string, DocumentCheck>> = {
     }
     const match = pickText(value, "provisioning.diskSelector.match");
     const path = "provisioning.diskSelector.match";
-    const problem = match === "" ? undefined : celProblem(match, CEL_ENVIRONMENTS.disk);
+    const problem = expressionProblem(checks, value, path, "disk");
     if (match === "") addError(checks, "provisioning.diskSelector.match is required", path);
     if (problem !== undefined) {
       addError(checks, `provisioning.diskSelector.match: ${problem}`, path);
@@ -188,30 +199,6 @@ export const SYSTEM_CHECKS: Readonly<Record<string, DocumentCheck>> = {
   },
 };
 
-function checkExtensionService(checks: Checks, value: Fields): void {
-  const name = pickText(value, "name");
-  const files = pickList(value, "configFiles");
-  if (name === "") {
-    addError(checks, "name is required", "name");
-    return;
-  }
-  if (files.length === 0 && pickList(value, "environment").length === 0) {
-    addError(checks, `no config files found for extension ${quote(name)}`, "configFiles");
-    return;
-  }
-  for (const [i, file] of files.entries()) {
-    const missing = pickText(file, "content") === ""
-      ? "content"
-      : pickText(file, "mountPath") === ""
-      ? "mount path"
-      : undefined;
-    if (missing === undefined) continue;
-    const message = `extension ${missing} is required for extension ${quote(name)}`;
-    addError(checks, message, `configFiles[${i}]`);
-    return;
-  }
-}
-
 function checkImageVerification(checks: Checks, value: Fields): void {
   for (const [i, rule] of pickList(value, "rules").entries()) {
     const image = pickText(rule, "image");
@@ -223,14 +210,20 @@ function checkImageVerification(checks: Checks, value: Fields): void {
     if (image === "") fail("imagePattern must be specified");
     if (image.includes("@")) warn(`imagePattern contains '@' ${ignored}`);
     if (image.replace(/^[^/]*/, "").includes(":")) warn(`imagePattern contains ':' ${ignored}`);
-    if (image !== "" && image !== "*" && !image.includes("/")) {
+    if (image !== "" && matchesNoImage(image)) {
       warn(
-        "imagePattern does not contain a '/', image references like 'nginx' are matched as " +
-          "'docker.io/nginx' (normalized)",
+        `imagePattern ${quote(image)} cannot match any image: references are matched in their ` +
+          "normalized '<registry domain>/<repository>' form, e.g. 'nginx' is matched as " +
+          "'docker.io/library/nginx'",
       );
     }
     checkVerifiers(rule, fail);
   }
+}
+
+function matchesNoImage(pattern: string): boolean {
+  const [, domain = "", end] = /^([^*/]*)([*/]?)/.exec(pattern) ?? [];
+  return end === "" || end === "/" && !/[.:]|^localhost$/i.test(domain);
 }
 
 function checkVerifiers(rule: unknown, fail: (problem: string) => void): void {
@@ -259,21 +252,11 @@ function checkVerifiers(rule: unknown, fail: (problem: string) => void): void {
 function checkRegistryTls(checks: Checks, value: Fields): void {
   requireName(checks, value);
   const ca = pickText(value, "ca");
-  if (ca !== "" && !isCertificate(ca)) {
+  if (ca !== "" && !hasCertificate(ca)) {
     addError(checks, "ca must be a valid PEM-encoded certificate", "ca");
   }
   const identity = pick(value, "clientIdentity");
   if (identity === undefined) return;
   const problem = pemPairProblem(identity);
   if (problem !== undefined) addError(checks, `client identity: ${problem}`, "clientIdentity");
-}
-
-function isCertificate(pem: string): boolean {
-  try {
-    return decodePem(pem).some(({ label, der }) =>
-      label === "CERTIFICATE" && parseCertificate(encodePem(label, der)) !== undefined
-    );
-  } catch {
-    return false;
-  }
 }

@@ -6,11 +6,13 @@
  * @module
  */
 
-import { TALOS_ROLES } from "../secrets/certificates.ts";
+import { canonicalPrefix } from "../../../lib/lang/ip.ts";
 import {
   addError,
   addWarning,
   type Checks,
+  isFrom,
+  isPresent,
   isSubnet,
   isTrue,
   pick,
@@ -27,6 +29,8 @@ import { formatErrors } from "../error_list.ts";
 import { annotationProblems, labelProblems, taintProblems } from "./kubernetes_names.ts";
 import { checkCluster, checkCni } from "./cluster.ts";
 import { checkInterfaces } from "./interfaces.ts";
+import { checkRuntimeSpec } from "./oci_spec.ts";
+import { checkTimeServers } from "./time_sources.ts";
 
 /** Fields of the kubelet's configuration that Talos sets itself. */
 export const PROTECTED_KUBELET_FIELDS: readonly string[] = [
@@ -47,6 +51,25 @@ export const PROTECTED_KUBELET_FIELDS: readonly string[] = [
 
 /** The smallest link MTU that KubeSpan supports. */
 export const MIN_KUBESPAN_MTU = 1280;
+
+/** The roles of the Talos API, each with the first minor version that has it. */
+const ROLES: ReadonlyMap<string, number> = new Map([
+  ["os:admin", 0],
+  ["os:operator", 0],
+  ["os:reader", 0],
+  ["os:etcd:backup", 0],
+  ["os:impersonator", 0],
+  ["os:image:verifier", 13],
+  ["os:meta:writer", 13],
+  ["os:content-library:reader", 15],
+  ["os:content-library:writer", 15],
+]);
+
+/** Whether the Talos that is checked has a role. */
+export function isTalosRole({ minor }: Checks, role: string): boolean {
+  const since = ROLES.get(role);
+  return since !== undefined && since <= minor;
+}
 
 const INSTALL_EXTENSIONS_WARNING = ".machine.install.extensions is deprecated, please see " +
   "https://docs.siderolabs.com/talos/latest/platform-specific-installations/boot-assets";
@@ -72,7 +95,7 @@ export function checkMain(checks: Checks, value: Fields, options: MainOptions): 
   checkCluster(checks, pick(value, "cluster"), isControlPlane);
   if (options.requiresInstall) checkInstall(checks, machine);
   if (
-    isTrue(machine, "features.hostDNS.forwardKubeDNSToHost") &&
+    checks.minor >= 13 && isTrue(machine, "features.hostDNS.forwardKubeDNSToHost") &&
     !isTrue(machine, "features.hostDNS.enabled")
   ) {
     addError(
@@ -82,6 +105,7 @@ export function checkMain(checks: Checks, value: Fields, options: MainOptions): 
       "machine.features.hostDNS",
     );
   }
+  checkTimeServers(checks, machine);
   if (type !== written) {
     const message = `use ${quote(type)} instead of ${quote(written)} for machine type`;
     addWarning(checks, message, "machine.type");
@@ -98,10 +122,11 @@ export function checkMain(checks: Checks, value: Fields, options: MainOptions): 
   checkNodeMetadata(checks, machine);
   checkApiAccess(checks, machine, isControlPlane);
   if (pick(value, "persist") === false) addError(checks, ".persist should be enabled", "persist");
-  checkRegistries(checks, machine);
+  checkRuntimeSpec(checks, value, "machine.baseRuntimeSpecOverrides");
+  if (!isFrom(checks, "1.14.1")) checkRegistries(checks, machine);
 }
 
-/** Warns about fields that Talos 1.14 replaces with documents. Earlier versions still need them. */
+/** Warns about fields that documents replace. Earlier versions still need them. */
 function checkDeprecated(checks: Checks, machine: unknown): void {
   if (checks.minor < 14) return;
   if (pickList(machine, "files").length > 0) {
@@ -117,6 +142,11 @@ function checkDeprecated(checks: Checks, machine: unknown): void {
       ".machine.baseRuntimeSpecOverrides is deprecated; use a CRIBaseRuntimeSpecConfig document instead",
       "machine.baseRuntimeSpecOverrides",
     );
+  }
+  if (checks.minor >= 15 && pickList(machine, "seccompProfiles").length > 0) {
+    const message =
+      ".machine.seccompProfiles is deprecated; use SeccompProfileConfig documents instead";
+    addWarning(checks, message, "machine.seccompProfiles");
   }
 }
 
@@ -134,7 +164,7 @@ function checkInstall(checks: Checks, machine: unknown): void {
     const message = `install disk selector is invalid: ${problem}`;
     addError(checks, message, "machine.install.diskSelector");
   }
-  const isSelecting = problem === undefined && pickEntries(install, "diskSelector").length > 0;
+  const isSelecting = problem === undefined && isPresent(install, "diskSelector");
   if (pickText(install, "disk") === "" && !isSelecting) {
     addError(checks, "either install disk or diskSelector should be defined", "machine.install");
   }
@@ -224,7 +254,7 @@ function checkKubeSpanMtu(checks: Checks, machine: unknown): void {
 
 function checkDisks(checks: Checks, machine: unknown): void {
   for (const [i, disk] of pickList(machine, "disks").entries()) {
-    if (disk === null) {
+    if (disk === null && !isFrom(checks, "1.14.1")) {
       addError(checks, `machine.disks[${i}] is null`, `machine.disks[${i}]`);
       continue;
     }
@@ -248,7 +278,7 @@ function checkKubelet(checks: Checks, machine: unknown): void {
     addError(checks, message, "machine.kubelet.nodeIP.validSubnets");
   }
   for (const field of PROTECTED_KUBELET_FIELDS) {
-    if (pick(machine, `kubelet.extraConfig.${field}`) === undefined) continue;
+    if (!pickEntries(machine, "kubelet.extraConfig").some(([key]) => key === field)) continue;
     const message = `kubelet configuration field ${quote(field)} can't be overridden`;
     addError(checks, message, `machine.kubelet.extraConfig.${field}`);
   }
@@ -285,7 +315,7 @@ function checkKubeSpanFilters(checks: Checks, machine: unknown): void {
     addError(checks, message, "machine.network.kubespan.filters.endpoints");
   }
   for (const subnet of pickTexts(kubespan, "filters.excludeAdvertisedNetworks")) {
-    if (subnet.includes("/") && isSubnet(subnet)) continue;
+    if (canonicalPrefix(subnet) !== undefined) continue;
     const message = `KubeSpan exclude advertised networks filter is not valid: ${quote(subnet)}`;
     addError(checks, message, "machine.network.kubespan.filters.excludeAdvertisedNetworks");
   }
@@ -347,7 +377,7 @@ function checkApiAccess(checks: Checks, machine: unknown, isControlPlane: boolea
       addError(checks, message, path);
     }
     for (const role of pickTexts(access, "allowedRoles")) {
-      if ((TALOS_ROLES as readonly string[]).includes(role)) continue;
+      if (isTalosRole(checks, role)) continue;
       const message = `invalid role ${
         quote(role)
       } in allowed roles for Kubernetes Talos API Access`;

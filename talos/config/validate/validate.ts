@@ -10,7 +10,7 @@
 import { oneLine } from "../../../lib/base/words.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { isNull } from "../../../lib/lang/yaml/resolve.ts";
-import { type CheckFinding, newChecks } from "./checks.ts";
+import { addError, type CheckFinding, isFrom, newChecks } from "./checks.ts";
 import {
   arrangeDocuments,
   type ConfigModel,
@@ -24,15 +24,11 @@ import { parseContract } from "../contract.ts";
 import { type DecodeProblem, decodeStruct } from "../schema/decode.ts";
 import { adviseOnDocument, hintOf, MAX_HINTS, TOO_OLD } from "../schema/mistakes.ts";
 import { documentType, MAIN_KIND } from "../schema/schema.ts";
-import { checkAcrossDocuments, findConflicts } from "./conflicts.ts";
-import { KUBERNETES_CHECKS } from "./kubernetes.ts";
-import { LINK_CHECKS } from "./links.ts";
-import { CONTAINER_CHECKS } from "./containers.ts";
+import { checkAcrossDocuments } from "./across_documents.ts";
+import { findConflicts } from "./conflicts.ts";
+import { findNullItems } from "./null_items.ts";
+import { DOCUMENT_CHECKS } from "./rules.ts";
 import { checkMain } from "./v1alpha1.ts";
-import { NETWORK_CHECKS } from "./network.ts";
-import { STORAGE_CHECKS } from "./storage.ts";
-import { SYSTEM_CHECKS } from "./system.ts";
-import { VOLUME_CHECKS } from "./volumes.ts";
 import { StepBudget, type YamlNode, type YamlText } from "../../../lib/lang/yaml/node.ts";
 import { parseConfigText } from "../config_text.ts";
 import { isNewerThanSchema } from "../schema/unknown_document.ts";
@@ -59,21 +55,11 @@ export interface Finding {
 
 export interface ValidateOptions {
   readonly mode: ValidationMode;
-  /** The Talos version that must accept the configuration. Defaults to the newest known version. */
+  /** The Talos that must accept the configuration. A part that it leaves out means the newest. */
   readonly talosVersion?: string;
   /** Warnings about the main document count as errors. */
   readonly strict?: boolean;
 }
-
-const DOCUMENT_CHECKS = {
-  ...VOLUME_CHECKS,
-  ...STORAGE_CHECKS,
-  ...LINK_CHECKS,
-  ...NETWORK_CHECKS,
-  ...KUBERNETES_CHECKS,
-  ...SYSTEM_CHECKS,
-  ...CONTAINER_CHECKS,
-};
 
 interface PlacedDocument {
   readonly document: ModelDocument;
@@ -89,11 +75,12 @@ export function validateConfig(text: string, options: ValidateOptions): Finding[
   const minor = options.talosVersion === undefined
     ? Infinity
     : parseContract(options.talosVersion) % 1000;
+  const patch = Number(/^v?\d+\.\d+\.(\d+)/.exec(options.talosVersion ?? "")?.[1] ?? Infinity);
   const findings: Finding[] = [];
   try {
     const parsed = parseConfigText(text);
     const placed = readDocuments(parsed, minor, isNewerThanSchema(options.talosVersion), findings);
-    checkDocuments(parsed, placed, { ...options, minor }, findings);
+    checkDocuments(parsed, placed, { ...options, minor, patch }, findings);
   } catch (error) {
     if (!(error instanceof CodedError) || error.code !== "invalidArgument") throw error;
     findings.push({ severity: "error", message: error.message, source: "text", ...place(error) });
@@ -176,7 +163,7 @@ function nameOf(kind: string, name: string): string {
 function checkDocuments(
   text: YamlText,
   placed: readonly PlacedDocument[],
-  options: ValidateOptions & { readonly minor: number },
+  options: ValidateOptions & { readonly minor: number; readonly patch: number },
   findings: Finding[],
 ): void {
   const add = (
@@ -200,8 +187,11 @@ function checkDocuments(
   for (
     const at of main === undefined ? placed : [main, ...placed.filter((each) => each !== main)]
   ) {
-    const { kind, value } = at.document;
-    const checks = newChecks(options.minor);
+    const { kind, type, value } = at.document;
+    const checks = newChecks(options.minor, options.patch);
+    for (const path of isFrom(checks, "1.14.1") ? findNullItems(type, value) : []) {
+      addError(checks, `null value is not allowed at "${path}"`, path);
+    }
     if (at === main) {
       checkMain(checks, value, { requiresInstall: options.mode === "metal" });
     } else DOCUMENT_CHECKS[kind]?.(checks, value);
@@ -215,9 +205,10 @@ function checkDocuments(
   }
   const model = arrange(placed, findings);
   for (const conflict of findConflicts(model)) add("error", "whole", conflict, main);
-  const whole = newChecks(options.minor);
+  const whole = newChecks(options.minor, options.patch);
   checkAcrossDocuments(whole, model, options.mode === "container");
   for (const error of whole.errors) add("error", "whole", error);
+  for (const warning of whole.warnings) add("warning", "whole", warning);
 }
 
 /** Builds the model. Conflicting documents are reported, and then left in their original order. */

@@ -6,17 +6,21 @@
  * @module
  */
 
-import { parseDuration } from "../../../lib/lang/duration.ts";
-import { celProblem } from "../../../lib/lang/cel/check.ts";
-import { CEL_ENVIRONMENTS } from "./cel_environments.ts";
+import { expressionProblem } from "./cel_environments.ts";
 import {
   addError,
+  addErrors,
+  addProblem,
+  addWarning,
   type Checks,
   type DocumentCheck,
+  firstProblem,
+  isPresent,
   isTrue,
   pick,
   pickList,
   pickNumber,
+  pickSeconds,
   pickText,
   quote,
 } from "./checks.ts";
@@ -24,32 +28,30 @@ import type { Fields } from "../schema/decode.ts";
 import { isEmpty } from "../schema/encode.ts";
 import { parseBytes } from "../schema/scalars.ts";
 import { documentType } from "../schema/schema.ts";
+import { checkExternalMount } from "./external_mounts.ts";
+import { checkInlineFiles } from "./inline_files.ts";
+import { isNegative, MAX_ID, pickBytes } from "./values.ts";
 
 /** Checks by kind. */
 export const VOLUME_CHECKS: Readonly<Record<string, DocumentCheck>> = {
+  DiskSMARTConfig: (checks, value) =>
+    addErrors(checks, [isNegative(value, "interval"), "interval", "interval cannot be negative"]),
   ExistingVolumeConfig: (checks, value) => {
     checkName(checks, value);
     const match = pickText(value, "discovery.volumeSelector.match");
     if (match === "") addError(checks, "volume selector is required", "discovery.volumeSelector");
-    else checkCel(checks, match, "volume", "discovery.volumeSelector.match");
+    else checkCel(checks, value, "volume", "discovery.volumeSelector.match");
     checkMaintenance(checks, value);
   },
   ExternalVolumeConfig: (checks, value) => {
     checkName(checks, value, MAX_NAME_LENGTH);
-    const filesystem = pickText(value, "filesystemType");
-    if (filesystem !== "virtiofs") {
-      addError(checks, `invalid filesystem type: ${filesystem || "none"}`, "filesystemType");
-    } else if (pick(value, "mount.virtiofs") === undefined) {
-      addError(checks, "virtiofs mount spec is required", "mount.virtiofs");
-    } else if (pickText(value, "mount.virtiofs.tag") === "") {
-      addError(checks, "virtiofs tag is required", "mount.virtiofs.tag");
-    }
+    checkExternalMount(checks, value);
   },
   FilesystemScrubConfig: (checks, value) => checkInterval(checks, value, "interval"),
-  FilesystemTrimConfig: (checks, value) => {
-    if (pickText(value, "interval").startsWith("-")) {
-      addError(checks, "interval cannot be negative", "interval");
-    }
+  FilesystemTrimConfig: (checks, value) => addProblem(checks, trimProblem(value)),
+  InlineDataVolumeConfig: (checks, value) => {
+    checkName(checks, value, MAX_NAME_LENGTH);
+    checkInlineFiles(checks, value);
   },
   RawVolumeConfig: checkPlainVolume,
   SwapVolumeConfig: checkPlainVolume,
@@ -95,11 +97,11 @@ function checkName(checks: Checks, value: Fields, maxLength = Infinity): void {
 
 function checkCel(
   checks: Checks,
-  expression: string,
+  value: Fields,
   place: "disk" | "volume",
   path: string,
 ): void {
-  const problem = celProblem(expression, CEL_ENVIRONMENTS[place]);
+  const problem = expressionProblem(checks, value, path, place);
   if (problem !== undefined) addError(checks, `${place} selector is invalid: ${problem}`, path);
 }
 
@@ -117,8 +119,45 @@ function checkUserVolume(checks: Checks, value: Fields): void {
     checkProvisioning(checks, value, { isRequired: true, hasSize: type === "partition" });
     checkFilesystem(checks, value);
     checkEncryption(checks, value);
-  } else addError(checks, `unsupported volume type ${quote(type)}`, "volumeType");
+  } else if (type === "tmpfs" && checks.minor >= 15) checkTmpfs(checks, value);
+  else addError(checks, `unsupported volume type ${quote(type)}`, "volumeType");
+  for (const path of ["mount.owner", "mount.group"]) {
+    const id = pickNumber(value, path);
+    addErrors(checks, [id > MAX_ID, path, `${path} must be at most ${MAX_ID}, got ${id}`]);
+  }
+  addErrors(checks, [
+    pickNumber(value, "mount.mode") > 0o7777,
+    "mount.mode",
+    "mount.mode may only contain permission, setuid, setgid and sticky bits",
+  ]);
   checkMaintenance(checks, value);
+}
+
+function checkTmpfs(checks: Checks, value: Fields): void {
+  const path = "provisioning.maxSize";
+  const size = pickText(value, path);
+  addErrors(
+    checks,
+    [size === "", path, `${path} is required for volumeType tmpfs`],
+    [isNegative(value, path), path, `${path} cannot be negative for volumeType tmpfs`],
+  );
+  if (size.endsWith("%") && parseInt(size) > 50) {
+    const message = `${path} ${parseInt(size)}% for volumeType tmpfs is above 50% of the memory: ` +
+      "tmpfs memory is not freed by the OOM killer and can only be swapped out, so it might " +
+      "exhaust the memory";
+    addWarning(checks, message, path);
+  }
+  const fields = ["provisioning.minSize", "provisioning.grow", "provisioning.diskSelector.match"];
+  const parts = ["encryption", "filesystem", "trim", "scrub"];
+  for (
+    const field of [
+      ...fields.filter((field) => isPresent(value, field)),
+      ...parts.filter((part) => hasPart("UserVolumeConfig", value, part)),
+    ]
+  ) {
+    const what = parts.includes(field) ? `${field} spec` : field.replace(".match", "");
+    addError(checks, `${what} is invalid for volumeType tmpfs`, field);
+  }
 }
 
 function checkDirectory(checks: Checks, value: Fields): void {
@@ -126,7 +165,9 @@ function checkDirectory(checks: Checks, value: Fields): void {
     if (!hasPart("UserVolumeConfig", value, part)) continue;
     addError(checks, `${part} spec is invalid for volumeType directory`, part);
   }
-  if (pick(value, "mount.disableAccessTime") !== undefined) {
+  if (checks.minor < 14 && hasPart("UserVolumeConfig", value, "mount")) {
+    addError(checks, "mount spec is invalid for volumeType directory", "mount");
+  } else if (pick(value, "mount.disableAccessTime") !== undefined) {
     const message = "mount.disableAccessTime is invalid for volumeType directory";
     addError(checks, message, "mount.disableAccessTime");
   }
@@ -141,7 +182,7 @@ function hasPart(kind: string, value: Fields, part: string): boolean {
 function checkFilesystem(checks: Checks, value: Fields): void {
   const type = pickText(value, "filesystem.type");
   const fail = (message: string) => addError(checks, message, "filesystem");
-  if (!["", "none", "xfs", "ext4", "btrfs"].includes(type)) {
+  if (!["", "none", "xfs", "ext4", ...checks.minor >= 14 ? ["btrfs"] : []].includes(type)) {
     fail(`unsupported filesystem type: ${type}`);
     return;
   }
@@ -196,7 +237,7 @@ function checkProvisioning(
   { isRequired, hasSize }: { readonly isRequired: boolean; readonly hasSize: boolean },
 ): void {
   const match = pickText(value, "provisioning.diskSelector.match");
-  if (match !== "") checkCel(checks, match, "disk", "provisioning.diskSelector.match");
+  if (match !== "") checkCel(checks, value, "disk", "provisioning.diskSelector.match");
   else if (isRequired) addError(checks, "disk selector is required", "provisioning.diskSelector");
   const [min, max] = [
     pickText(value, "provisioning.minSize"),
@@ -204,10 +245,14 @@ function checkProvisioning(
   ];
   const fail = (message: string) => addError(checks, message, "provisioning");
   if (!hasSize) {
-    if (min !== "" || max !== "" || pick(value, "provisioning.grow") !== undefined) {
+    const isSized = min !== "" || max !== "";
+    if (checks.minor < 15 && (isSized || isPresent(value, "provisioning.grow"))) {
       fail("min size, max size and grow are not supported");
-    }
+    } else if (isSized) fail("min size and max size are not supported");
     return;
+  }
+  if (checks.minor < 13 && max.startsWith("-")) {
+    fail("a negative size requires Talos 1.13 or later");
   }
   if (min !== "" && max !== "" && !max.includes("%") && !max.startsWith("-")) {
     if (parseBytes(min.replace(/^-/, "")) > parseBytes(max)) {
@@ -241,15 +286,25 @@ function checkEncryption(checks: Checks, value: Fields): void {
 }
 
 function checkMaintenance(checks: Checks, value: Fields): void {
-  if (pickText(value, "trim.interval").startsWith("-")) {
-    addError(checks, "trim interval cannot be negative", "trim.interval");
-  }
+  addProblem(checks, trimProblem(pick(value, "trim")), "trim", "trim ");
   checkInterval(checks, value, "scrub.interval");
 }
 
 function checkInterval(checks: Checks, value: Fields, path: string): void {
   const interval = pickText(value, path);
-  if (interval !== "" && (parseDuration(interval) ?? 0) < MIN_SCRUB_INTERVAL_S) {
+  if (interval !== "" && pickSeconds(value, path) < MIN_SCRUB_INTERVAL_S) {
     addError(checks, `scrub interval: minimum value is ${MIN_SCRUB_INTERVAL_S}s`, path);
   }
+}
+
+function trimProblem(trim: unknown): string | undefined {
+  const chunk = pickBytes(trim, "chunkSize");
+  return firstProblem(
+    [isNegative(trim, "interval"), "interval cannot be negative"],
+    [isNegative(trim, "chunkDelay"), "chunk delay cannot be negative"],
+    [isNegative(trim, "chunkSize"), "chunk size cannot be negative"],
+    [chunk > 0 && chunk < 1 << 20, "chunk size cannot be less than 1.0 MiB"],
+    [isNegative(trim, "minLength"), "minimum length cannot be negative"],
+    [pickBytes(trim, "minLength") > 128 << 20, "minimum length cannot be greater than 128 MiB"],
+  );
 }
