@@ -147,8 +147,12 @@ export function planClusterMachineConfig(
       isDiscoverable: facts.cluster?.spec.features?.disablePublicDiscoveryService !== true,
     });
   const platform = genOptions?.spec.installImage?.platform ?? "";
+  // The patch releases of one minor version differ in their rules.
+  const release = talosMinor(talosOfMachine(facts)) === talosMinor(talos)
+    ? talosOfMachine(facts)
+    : talos;
   const complete = (texts: readonly string[], kept?: string) =>
-    completeConfig(generateWith(texts), values, { talos, platform }, kept);
+    completeConfig(generateWith(texts), values, { talos: release, platform }, kept);
   return planWrite(machine, { ...facts, secrets, version, patches, route }, disk, complete);
 }
 

@@ -39,7 +39,7 @@ function dependsOnPath(value: Fields): string {
 /** The containers that a container waits for. */
 export function dependenciesOf(value: Fields): Dependency[] {
   return pickList(value, `${dependsOnPath(value)}.containers`).map((item) => ({
-    name: typeof item === "string" ? item : pickText(item, "name"),
+    name: pickText(item, "name"),
     condition: pickText(item, "condition") || "running",
   }));
 }

@@ -65,8 +65,9 @@ function checkName(checks: Checks, name: string): void {
   }
 }
 
+/** A first part with a dot or a colon is the registry. */
 const IMAGE =
-  /^(?:[a-zA-Z0-9.-]+(?::\d+)?\/)?[a-z0-9._/-]+(?::[\w][\w.-]{0,127})?(?:@[a-z0-9]+:[0-9a-fA-F]{32,})?$/;
+  /^(?:(?=[^/]*[.:])[\w.-]+(?::\d*)?\/|(?![^/]*[.:][^/]*\/))[a-z0-9._/-]{2,255}(?::[\w.-]{1,128})?(?:@sha256:[0-9a-f]{64})?$/;
 
 function checkImage(checks: Checks, name: string, image: string): void {
   if (image === "") addError(checks, "image is required", "image");
@@ -109,7 +110,7 @@ function checkSecurity(checks: Checks, value: Fields): void {
 
 function seccompProblem(value: Fields): string | undefined {
   const path = "security.seccompProfile";
-  const type = pickText(value, path) || pickText(value, `${path}.type`) || "default";
+  const type = pickText(value, `${path}.type`) || "default";
   const hasName = isPresent(value, `${path}.localhostProfile`);
   const problem = hasName ? "only allowed" : "required";
   return firstProblem([

@@ -26,6 +26,7 @@ import { adviseOnDocument, hintOf, MAX_HINTS, TOO_OLD } from "../schema/mistakes
 import { documentType, MAIN_KIND } from "../schema/schema.ts";
 import { checkAcrossDocuments } from "./across_documents.ts";
 import { findConflicts } from "./conflicts.ts";
+import { listKubernetesImages } from "./kubernetes_images.ts";
 import { findNullItems } from "./null_items.ts";
 import { DOCUMENT_CHECKS } from "./rules.ts";
 import { checkMain } from "./v1alpha1.ts";
@@ -59,6 +60,8 @@ export interface ValidateOptions {
   readonly talosVersion?: string;
   /** Warnings about the main document count as errors. */
   readonly strict?: boolean;
+  /** Adds a rule that only nodes have: the images of Kubernetes must name their version. */
+  readonly isOnNode?: boolean;
 }
 
 interface PlacedDocument {
@@ -207,6 +210,11 @@ function checkDocuments(
   for (const conflict of findConflicts(model)) add("error", "whole", conflict, main);
   const whole = newChecks(options.minor, options.patch);
   checkAcrossDocuments(whole, model, options.mode === "container");
+  for (
+    const { setting, version } of options.isOnNode ? listKubernetesImages(model, options.minor) : []
+  ) {
+    if (version === undefined) addError(whole, `${setting} must have a tag such as ":v1.35.0"`);
+  }
   for (const error of whole.errors) add("error", "whole", error);
   for (const warning of whole.warnings) add("warning", "whole", warning);
 }
@@ -255,10 +263,16 @@ function findOffset(root: YamlNode, path: string): number {
 
 /** The errors for which an installed node refuses a configuration. It needs no install section. */
 export function listConfigErrors(text: string, talosVersion: string | undefined): string[] {
-  return validateConfig(text, { mode: "cloud", ...talosVersion && { talosVersion } })
-    .filter(({ severity }) => severity === "error")
-    .map(({ document, path, message }) => {
-      const place = [document === MAIN_KIND ? "" : document, path].filter(Boolean).join(".");
-      return oneLine(place === "" ? message : `${place}: ${message}`).trim();
-    });
+  return validateConfig(text, {
+    mode: "cloud",
+    isOnNode: true,
+    ...talosVersion && { talosVersion },
+  })
+    .filter(({ severity }) => severity === "error").map(describeFinding);
+}
+
+/** A finding as one line, after its document and field. */
+export function describeFinding({ document, path, message }: Finding): string {
+  const place = [document === MAIN_KIND ? "" : document, path].filter(Boolean).join(".");
+  return oneLine(place === "" ? message : `${place}: ${message}`).trim();
 }
