@@ -16,6 +16,7 @@ import {
 import { implementService, type Service } from "../../lib/rpc/grpc/service.ts";
 import type { Boot } from "../boot/boot.ts";
 import { writeSystem } from "../boot/boot_entries.ts";
+import { validateForInstaller } from "../boot/config_validation.ts";
 import { systemDiskPath } from "../disk.ts";
 import { failsAt, pullInstaller, readInstallerImage } from "../images/installer_image.ts";
 import { storedNamesOf } from "../images/stored_names.ts";
@@ -62,6 +63,7 @@ export function lifecycleService(boot: Boot): Service {
       }
       yield* streamInstaller(boot, "install", image, async () => {
         const installer = await pullInstaller(boot, image);
+        validateForInstaller(boot, installer.version);
         eraseDisk(boot, disk);
         // The partition table comes first, and the bootloader last.
         boot.core.disk.partitioned = disk;

@@ -16,6 +16,7 @@ import {
 } from "../../proto/gen/talos/machine_pb.ts";
 import { MAIN_KIND } from "../../talos/config/schema/schema.ts";
 import { type Boot, inPhase } from "./boot.ts";
+import { validateForInstaller } from "./config_validation.ts";
 import type { Installation } from "../disk.ts";
 import { ownEtcd } from "../etcd/member.ts";
 import { failsAt, type InstallerImage, pullInstaller } from "../images/installer_image.ts";
@@ -33,6 +34,7 @@ export function writeSystem(boot: Boot, image: string, installer: InstallerImage
       `Talos ${installer.version} cannot replace ${boot.version}`,
     );
   }
+  validateForInstaller(boot, installer.version);
   if (failsAt(core, image, "install")) throw new CodedError("unknown", "no space left on device");
   core.disk.installation = {
     disk: present.disk,

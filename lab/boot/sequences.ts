@@ -22,6 +22,7 @@ import {
   isControlPlane,
 } from "./boot.ts";
 import { failsToBoot } from "./boot_entries.ts";
+import { refusesStoredConfig, validateForInstaller } from "./config_validation.ts";
 import { readEarlyConfig } from "./early_config.ts";
 import { prepareState, prepareVolumes, unlockState } from "./encryption.ts";
 import { serveEtcdClients } from "../etcd/client_port.ts";
@@ -114,6 +115,7 @@ async function initialize(boot: Boot): Promise<void> {
     core.disk.config = core.disk.stagedConfig;
     delete core.disk.stagedConfig;
   }
+  if (refusesStoredConfig(boot)) await untilAny([], () => false, boot.signal);
   if (text !== undefined) applyTo(boot, readMachineConfig(text));
   boot.kernelLog.write(
     "info",
@@ -135,6 +137,7 @@ async function install(boot: Boot): Promise<void> {
   const disk = installDiskOf(boot, config);
   const image = config.facts.installImage ?? `ghcr.io/siderolabs/installer:${boot.version}`;
   const installer = await pullInstaller(boot, image);
+  validateForInstaller(boot, installer.version);
   await inPhase(boot, "install", core.pace.installMs);
   eraseDisk(boot, disk);
   if (failsAt(core, image, "install")) {
