@@ -6,6 +6,7 @@ import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { LRUCache } from "lru-cache";
 import { codeOf } from "../../lib/base/errors.ts";
+import { type ConfigModel, loadConfig } from "../../talos/config/config_load.ts";
 import { type ConfigDocument, parseDocuments } from "../../talos/config/documents.ts";
 import { hashSecrets, type SecretHashes } from "../../talos/config/effects/secret_hashes.ts";
 import { readSettings } from "../../talos/config/effects/settings.ts";
@@ -59,6 +60,16 @@ export function documentsOf(text: string): readonly ConfigDocument[] | undefined
     return parseDocuments(text);
   } catch (error) {
     if (codeOf(error) !== "invalidArgument") throw error;
+  }
+}
+
+/** Decodes a configuration. Returns no documents if it is invalid. */
+export function modelOf(text: string): ConfigModel {
+  try {
+    return loadConfig(text);
+  } catch (error) {
+    if (codeOf(error) !== "invalidArgument") throw error;
+    return [];
   }
 }
 

@@ -39,6 +39,14 @@ export const CheckReason = defineReasons({
     "The installer in the configuration is not published for the new Talos version.",
     "Use an installer of the Image Factory.",
   ),
+  ConfigBeforeUpgrade: finding(
+    "The new Talos version accepts the new configuration, but not the one that the node runs.",
+    "Apply the new configuration before the upgrade.",
+  ),
+  TalosBehaviorChanges: finding(
+    "The new Talos version accepts a setting of the configuration, but treats it differently.",
+    "Adapt the setting, as the finding says.",
+  ),
   EtcdVersionChanges: finding(
     "The upgrade may bring another minor version of etcd.",
     "Take an etcd snapshot first.",

@@ -90,7 +90,9 @@ export function withConfig(node: KnownNode, text: string, target: string | undef
   const newErrorsOn = (version: string): string[] => {
     const errors = new Set(listConfigErrors(text, version));
     if (errors.size === 0) return [];
-    return [...errors.difference(new Set(listConfigErrors(node.config, node.talosVersion)))];
+    // The pre-checks of the upgrade report what only the new version refuses in both.
+    const old = [node.talosVersion, version].flatMap((each) => listConfigErrors(node.config, each));
+    return [...errors.difference(new Set(old))];
   };
   const errors = newErrorsOn(target ?? node.talosVersion);
   if (errors.length > 0) return unchanged(node, target, errors.flatMap(invalid));

@@ -15,6 +15,7 @@ import { type ChangedNode, type KnownNode, sortedLike, unchanged } from "./chang
 import { identityOf, writtenValuesOf } from "./identity.ts";
 import { withPatches } from "./patches.ts";
 import type { Proposal } from "./proposal.ts";
+import { reportUpgradeNotes } from "./upgrade_notes.ts";
 import { reportRisks } from "./risks.ts";
 import {
   readKubernetesVersions,
@@ -96,6 +97,7 @@ export async function previewChange(
     ...onEachNode(unpatched, () => linesOf("info", "NoChange", "the patches change nothing")),
     ...await reportRisks(all.filter(({ isNew, errors }) => !isNew || errors.length === 0), list),
     ...reportTalosUpgrade(nodes, running),
+    ...reportUpgradeNotes(nodes),
   ];
   const { kubernetes } = proposal;
   for (const target of kubernetes ? [kubernetes] : renderedKubernetesVersions(nodes)) {

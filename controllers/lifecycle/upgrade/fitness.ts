@@ -8,15 +8,17 @@
 
 import { listedNames } from "../../../lib/base/words.ts";
 import type { Found } from "../../../lib/cosi/inputs.ts";
-import { isLowerVersion, talosMinor } from "../../../lib/lang/version.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
 import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import type { MachineStatus } from "../../../resources/machine/machine.ts";
-import { whyNoTalosStep } from "../../../resources/talos/compatibility.ts";
+import { whyNoKubernetesOn, whyNoTalosStep } from "../../../resources/talos/compatibility.ts";
+import { isUnknownTalos } from "../../../resources/talos/minors.ts";
+import { listKubernetesImages } from "../../../talos/config/validate/kubernetes_images.ts";
+import { listRejections, type VersionChange } from "../../../talos/config/validate/rejections.ts";
 import { etcdSettingsOf } from "../../../talos/config/documents.ts";
-import { validateConfig } from "../../../talos/config/validate/validate.ts";
 import { NODE_MASK_FLAG } from "../../../talos/config/convert/corrections.ts";
 import { MAIN_KIND } from "../../../talos/config/schema/schema.ts";
-import { documentsOf } from "../../config/config_text.ts";
+import { documentsOf, modelOf, redactedText } from "../../config/config_text.ts";
 import { treeOf } from "../../../talos/config/schematic_text.ts";
 import { systemDiskOf } from "../../config/install/installation_plan.ts";
 import type { Image, ReportedImage } from "../../config/image/system_image.ts";
@@ -33,7 +35,24 @@ export function whyUnfit(
     return "the machine runs from boot media and has no installed Talos to upgrade";
   }
   const bootsUki = status?.spec.securityState?.bootedWithUki === true;
-  return whyVersionUnfit(wanted.talos, { talos: seen.talos, bootsUki, config });
+  const change = versionChangeOf(seen.talos, wanted.talos, status);
+  return whyNoTalosStep(seen.talos, wanted.talos) ??
+    whyLosesKernelArgs(wanted.talos, bootsUki, config) ?? whyConfigUnfit(config, change);
+}
+
+/** A change of the version on the platform of a machine. */
+export function versionChangeOf(
+  from: string,
+  to: string,
+  status: Found<typeof MachineStatus>,
+): VersionChange {
+  return { from, to, isMetal: status?.spec.platformMetadata?.platform === "metal" };
+}
+
+/** Why a machine's configuration must change before its Talos version does. */
+export function whyConfigUnfit(config: string, change: VersionChange): string | undefined {
+  return whyStopsControlPlane(config, change.from, change.to) ??
+    whyRejected(config, change) ?? whyUnsupportedImage(config, change);
 }
 
 /** Why a Talos version would fail on an installed machine; absent if the version fits. */
@@ -43,8 +62,8 @@ export function whyVersionUnfit(
 ): string | undefined {
   return whyNoTalosStep(talos, wanted) ??
     whyLosesKernelArgs(wanted, bootsUki, config) ??
-    whyStopsControllerManager(config, talos, wanted) ??
-    whyUnreadable(config, talos, wanted);
+    whyStopsControlPlane(config, talos, wanted) ??
+    whyRejected(config, { from: talos, to: wanted });
 }
 
 /** The value at a path in the `v1alpha1` document of a machine configuration. */
@@ -76,33 +95,50 @@ function whyLosesKernelArgs(
     : undefined;
 }
 
-/** The generator converts the flag only after the upgrade, with the next change. */
-function whyStopsControllerManager(
-  config: string,
-  running: string,
-  wanted: string,
-): string | undefined {
-  const isAffected = talosMinor(running) < 14 && talosMinor(wanted) >= 14 &&
+/** Flags that Talos 1.14 accepts, and with which a component then does not start. */
+function whyStopsControlPlane(config: string, running: string, wanted: string): string | undefined {
+  const hasFlag = (component: string, flag: string): boolean =>
+    talosMinor(running) < 14 && talosMinor(wanted) >= 14 &&
     configValue(config, "machine", "type") !== "worker" &&
-    configValue(config, "cluster", "controllerManager", "extraArgs", NODE_MASK_FLAG) !== undefined;
-  return isAffected
-    ? `kube-controller-manager does not start with --${NODE_MASK_FLAG} on Talos ${wanted}: ` +
-      `rename the flag to ${NODE_MASK_FLAG}-ipv4 or -ipv6 in its config patch`
+    configValue(config, "cluster", component, "extraArgs", flag) !== undefined;
+  // The generator converts this flag only after the upgrade, with the next change.
+  if (hasFlag("controllerManager", NODE_MASK_FLAG)) {
+    return `kube-controller-manager does not start with --${NODE_MASK_FLAG} on Talos ${wanted}: ` +
+      `rename the flag to ${NODE_MASK_FLAG}-ipv4 or -ipv6 in its config patch`;
+  }
+  return hasFlag("apiServer", "tls-min-version")
+    ? `Talos ${wanted} does not start kube-apiserver with --tls-min-version: remove the flag from ` +
+      "its config patch"
     : undefined;
 }
 
-/** An older Talos may reject a configuration that a newer one accepts, and then not boot. */
-function whyUnreadable(config: string, running: string, talosVersion: string): string | undefined {
-  if (config === "" || !isLowerVersion(talosVersion, running)) return undefined;
-  const errorsIn = (talosVersion: string) =>
-    validateConfig(config, { talosVersion, mode: "cloud" }).filter(({ severity }) =>
-      severity === "error"
-    );
-  const borne = new Set(errorsIn(running).map(({ message }) => message));
-  const errors = errorsIn(talosVersion).filter(({ message }) => !borne.has(message));
+/** The installer would fail, or else the machine would not boot. */
+function whyRejected(config: string, change: VersionChange): string | undefined {
+  const errors = listRejections(config, change);
   if (errors.length === 0) return undefined;
-  return `Talos ${talosVersion} would refuse the machine's configuration ` +
-    `(${listedNames(errors.map(({ message }) => message))}): change its patches first`;
+  // A message may quote a value, so it is shown only if it also occurs without the secrets.
+  const safe = new Set(listRejections(redactedText(new TextEncoder().encode(config)), change));
+  const shown = errors.map((error) =>
+    safe.has(error) ? error : "the value of a secret is not valid"
+  );
+  return describeRejection(change.to, shown);
+}
+
+/** Talos also refuses a Kubernetes version that it does not support, which a patch may have pinned. */
+function whyUnsupportedImage(config: string, { from, to }: VersionChange): string | undefined {
+  if (talosMinor(from) === talosMinor(to) || isUnknownTalos(to)) return undefined;
+  const errors = listKubernetesImages(modelOf(config), talosMinor(to)).flatMap(
+    ({ setting, version }) => {
+      const problem = version && whyNoKubernetesOn(to, version);
+      return problem ? [`${setting}: ${problem}`] : [];
+    },
+  );
+  return errors.length === 0 ? undefined : describeRejection(to, errors);
+}
+
+function describeRejection(talos: string, errors: readonly string[]): string {
+  return `Talos ${talos} would refuse the machine's configuration (${listedNames(errors)}): ` +
+    "correct or remove that setting in its config patch";
 }
 
 /** Whether an installed machine runs a Talos that is too old for its cluster's configurations. */

@@ -3,7 +3,8 @@
 import { match, strictEqual } from "node:assert/strict";
 import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
-import { pinsEtcdImage, whyUnfit } from "./fitness.ts";
+import { configOf, ENDPOINT, mainOf } from "../../../talos/config/validate/testing_samples.ts";
+import { pinsEtcdImage, whyConfigUnfit, whyUnfit } from "./fitness.ts";
 
 const CONFIG = "version: v1alpha1\nmachine:\n  type: worker\n";
 
@@ -56,4 +57,44 @@ Deno.test("whyUnfit() refuses an earlier patch release that lacks a field of the
     );
   match(why(`${CONFIG}  future: 1\n`) ?? "", /would refuse.*unknown key "future"/);
   strictEqual(why(CONFIG), undefined);
+});
+
+const UNCLEAN = configOf([
+  mainOf("", ENDPOINT),
+  "ExtensionServiceConfig name: nut, configFiles: [{content: a, mountPath: /etc//nut}]",
+]);
+
+Deno.test("whyConfigUnfit() names the setting that only the new version refuses", () => {
+  match(
+    whyConfigUnfit(UNCLEAN, { from: "1.14.9", to: "1.15.0" }) ?? "",
+    /^Talos 1.15.0 would refuse .*ExtensionServiceConfig\/nut.configFiles\[0\].mountPath.* config patch$/,
+  );
+  for (
+    const [from, to] of [["1.14.1", "1.14.9"], ["1.15.0", "1.14.9"], ["1.15.0", "1.15.1"]] as const
+  ) {
+    strictEqual(whyConfigUnfit(UNCLEAN, { from, to }), undefined, `${from} to ${to}`);
+  }
+});
+
+Deno.test("whyConfigUnfit() applies no rule to a version that nobody has read", () => {
+  strictEqual(whyConfigUnfit(UNCLEAN, { from: "1.14.9", to: "1.99.0" }), undefined);
+});
+
+Deno.test("whyConfigUnfit() refuses a pinned Kubernetes that the new version does not support", () => {
+  const config = configOf([mainOf("kubelet: {image: 'kubelet:v1.32.1'}", ENDPOINT)]);
+  match(whyConfigUnfit(config, { from: "1.14.9", to: "1.15.0" }) ?? "", /machine.kubelet.image/);
+  strictEqual(whyConfigUnfit(config, { from: "1.13.9", to: "1.14.9" }), undefined);
+});
+
+Deno.test("whyConfigUnfit() refuses Talos 1.14 for an API server with --tls-min-version", () => {
+  const flag = "apiServer: {extraArgs: {tls-min-version: VersionTLS13}}";
+  const config = configOf([mainOf("", `${ENDPOINT}, ${flag}`)]);
+  match(whyConfigUnfit(config, { from: "1.13.9", to: "1.14.9" }) ?? "", /remove the flag/);
+  strictEqual(whyConfigUnfit(config, { from: "1.13.1", to: "1.13.9" }), undefined);
+});
+
+Deno.test("whyConfigUnfit() knows that the installer of 1.13 needs an install section on metal", () => {
+  const change = { from: "1.14.9", to: "1.13.9" };
+  match(whyConfigUnfit(UNCLEAN, { ...change, isMetal: true }) ?? "", /machine.install/);
+  strictEqual(whyConfigUnfit(UNCLEAN, change), undefined);
 });

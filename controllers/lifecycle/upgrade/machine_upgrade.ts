@@ -42,6 +42,7 @@ import { talosOf } from "../../../resources/talos/compatibility.ts";
 import { SchematicConfiguration } from "../../../resources/talos/extensions.ts";
 import { OfferedTalosVersion, UpgradeRollout } from "../../../resources/talos/talos_version.ts";
 import { parseContract } from "../../../talos/config/contract.ts";
+import type { VersionChange } from "../../../talos/config/validate/rejections.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
 import { RUNS_SIGNED_IMAGE } from "../../config/image/running_image.ts";
 import type { SchematicPort } from "../../config/image/schematic_change.ts";
@@ -54,6 +55,7 @@ import {
 import { WRITTEN_NODE_TOKEN } from "../../machines/inventory/written_node_token.ts";
 import { PRESENT_STATUS } from "../../machines/inventory/present_status.ts";
 import type { NodeReference } from "../../rollout/disruption/drain.ts";
+import { isApplied } from "../../safety/config_risk/machine_facts.ts";
 import { hasOwnImage } from "../../safety/risk/image_change.ts";
 import { createSchematicReader } from "../../safety/risk/schematic_texts.ts";
 import { slotStateOf } from "../../safety/guards/slot_state.ts";
@@ -63,7 +65,7 @@ import { withProbes } from "../../rollout/verification/admission.ts";
 import { REBOOT_ADMISSION } from "../../rollout/verification/reboot_plan.ts";
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import { rememberedTalos } from "../../config/image/earlier_images.ts";
-import { isTooOld, pinsEtcdImage, whyUnfit } from "./fitness.ts";
+import { isTooOld, pinsEtcdImage, versionChangeOf, whyConfigUnfit, whyUnfit } from "./fitness.ts";
 import { type Image } from "../../config/image/system_image.ts";
 import { type CallFacts, runUpgradeCall, type UpgradePorts } from "./upgrade_calls.ts";
 import { admissionKeyOf, machineOfKey } from "./upgrade_facts.ts";
@@ -215,6 +217,8 @@ async function gatherFacts(
     isDecided: schematic.spec.talosVersion === wanted.version,
     schematicError: schematic.metadata.annotations[ANNOTATION_SCHEMATIC_ERROR],
     whyUnfit: () => whyUnfit(wanted, seen, status, config()),
+    awaitsConfig: () =>
+      awaitsConfig(inputs, versionChangeOf(seen?.talos ?? wanted.talos, wanted.talos, status)),
     first: first?.talosVersion ? await imageOf(first.talosVersion, first.schematicId) : undefined,
     isConfigured: (told?.spec.clusterMachineConfigSha256 ?? "") !== "",
     isTooOld: live?.stage === Stage.MACHINE_STAGE_MAINTENANCE && told === undefined &&
@@ -238,6 +242,12 @@ async function gatherFacts(
     node: await findNode(cluster.metadata.id, inputs, reader),
     ...installerFacts(inputs, contract, source),
   };
+}
+
+/** The installer reads the configuration that the machine has, and not the desired one. */
+function awaitsConfig({ config, told }: FactsOf<typeof INPUTS>, change: VersionChange): boolean {
+  if (config === undefined || told === undefined || isApplied(config.spec.data, told)) return false;
+  return whyConfigUnfit(told.spec.redactedCurrentMachineConfig, change) !== undefined;
 }
 
 function installerFacts(

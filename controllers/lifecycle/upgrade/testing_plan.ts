@@ -42,6 +42,7 @@ export function plan(record: Changes, facts: Partial<UpgradeFacts>) {
       wanted: NEW,
       isDecided: true,
       whyUnfit: () => undefined,
+      awaitsConfig: () => false,
       findRisks: () => ({ image: [], hold: undefined }),
       schematicError: undefined,
       first: OLD,

@@ -29,6 +29,8 @@ export interface UpgradeFacts extends Moment {
   readonly isDecided: boolean;
   /** Why the desired image does not fit the machine. Expensive, so it is computed on demand. */
   readonly whyUnfit: () => string | undefined;
+  /** Only a configuration that the machine has not received yet fits the image. Expensive too. */
+  readonly awaitsConfig: () => boolean;
   /** The risks of the desired image. Expensive, so they are computed on demand. */
   readonly findRisks: () => { readonly image: readonly Risk[]; readonly hold: Reason | undefined };
   /** Why the requested schematic is unavailable. */

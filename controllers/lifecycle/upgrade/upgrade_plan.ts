@@ -334,6 +334,12 @@ function planDueUpgrade(
       : { changes };
   }
   if (!mayRequestSlot(slotState)) return { changes: statusOf(findChangeBlocker(slotState)) };
+  if (facts.awaitsConfig()) {
+    const reason = UpgradeReason.WaitingForUpgradeOrder(
+      `the machine gets its new configuration first, because the present one does not fit Talos ${facts.wanted.talos}`,
+    );
+    return { changes: statusOf(reason) };
+  }
   // Another change may keep rebooting a machine that has failed with its image.
   const undoesFailure = record.unhealthyImage !== undefined &&
     isSameImage(record.installed, record.unhealthyImage);

@@ -127,6 +127,10 @@ function isCanceled(record: MachineUpgradeSpec, facts: UpgradeFacts): boolean {
     record.boot !== facts.boot || !isUp(facts) && elapsedMs(record, facts) > facts.drainTimeoutMs;
 }
 
+function fitsImage(facts: UpgradeFacts): boolean {
+  return facts.whyUnfit() === undefined && !facts.awaitsConfig();
+}
+
 const UNREACHABLE: UpgradeDecision = {
   changes: { obstacle: "the machine is unreachable" },
   retryAfterMs: REQUEUE_MS,
@@ -171,6 +175,8 @@ function prepareEtcd(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDe
   if (mayReboot && elapsedMs(record, facts) < CALL_IGNORED_MS) {
     return { changes: { status: "waiting for the requested reboot" }, retryAfterMs: REQUEUE_MS };
   }
+  // A patch may have arrived during the drain.
+  if (!fitsImage(facts)) return advance(record, "canceled", facts);
   const [from, to] = [facts.seen.talos, facts.wanted.talos];
   if (!facts.slotState.joinsEtcd || !changesEtcd(from, to) || facts.hasPinnedEtcd()) {
     return advance(record, "etcdCompatible", facts);
@@ -284,7 +290,7 @@ function recover(
   const isUndone = (staysUnhealthy || !isSameImage(record.target, wanted)) &&
     !isSameImage(installed, wanted) &&
     facts.isDecided && !isLocked(facts.slotState);
-  const isSafe = () => facts.whyUnfit() === undefined && facts.findRisks().hold === undefined;
+  const isSafe = () => fitsImage(facts) && facts.findRisks().hold === undefined;
   if (isUndone && backMs > BROKEN_MS && isSafe()) {
     // The machine keeps its rollout slot, so no other machine goes down before this rollback.
     const needsDrain = record.ill && isServing(facts.live);

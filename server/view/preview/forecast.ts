@@ -43,6 +43,7 @@ import { predictEndpointRisks } from "./endpoint.ts";
 import { predictSettingRisks } from "./settings.ts";
 import { predictUnknownExtensions } from "./extensions.ts";
 import { predictUpgradeChecks } from "./upgrade_checks.ts";
+import { predictTalosChecks } from "./talos_checks.ts";
 import { predictSoleEndpoints } from "./sole_endpoint.ts";
 import { predictDependencies } from "./independence.ts";
 import { predictInstallDisks } from "./install_disks.ts";
@@ -105,11 +106,12 @@ export async function forecast(
   const admission = await predictProbeAdmission(context, answered, configs.patchText);
   const hooks = await tryNewHookJobs(context);
   const workloads = await predictWorkloadRisks(context, answered);
+  const versions = await predictTalosChecks(context, configs, unseen);
   const all = [
     ...moves,
     ...await predictConfigEffects(context, answered, unseen),
     ...predictVerification(context, answered),
-    ...[admission, hooks, workloads].flatMap(({ effects }) => effects),
+    ...[admission, hooks, workloads, versions].flatMap(({ effects }) => effects),
     ...await predictHeldChanges(context),
     ...predictUrgentEffects(context, differences),
     ...differences.flatMap((each) => warningsOf(context, each)),
@@ -142,7 +144,13 @@ export async function forecast(
       actions.length === predicted.length,
     risks,
     installDisks: installs.disks,
-    problems: [refusedRisks, hooks.problems, joining?.problems ?? [], refusedConfigs].flat()
+    problems: [
+      refusedRisks,
+      hooks.problems,
+      versions.problems,
+      joining?.problems ?? [],
+      refusedConfigs,
+    ].flat()
       .map((problem) => ({ ...problem, code: Code.InvalidArgument })),
     effects: answered.slice(0, MAX_EFFECTS).map(({ members, diff, reboot, details }) => ({
       ...listed(members.map(({ metadata }) => metadata.id)),
