@@ -10,7 +10,7 @@ import {
 import { createClient } from "../../lib/rpc/client.ts";
 import { applyPatches } from "../../talos/config/patch/patch.ts";
 import { createTestCluster } from "../testing_cluster.ts";
-import { configure, encode, reach, withMachine } from "../testing_machine.ts";
+import { configuredApi, encode, maintenanceApi, reach, withMachine } from "../testing_machine.ts";
 
 /** Talos refuses this from 1.13.11. */
 const CLOCK = "machine: {time: {servers: [/dev/rtc0]}}";
@@ -18,8 +18,15 @@ const CLOCK = "machine: {time: {servers: [/dev/rtc0]}}";
 Deno.test("the installer refuses a configuration by its own rules, and so does its Talos at boot", () =>
   withMachine({ talosVersion: "v1.13.0" }, async (server, machine) => {
     const cluster = await createTestCluster();
-    const api = await configure(server, machine, cluster);
-    const valid = machine.config ?? "";
+    const valid = cluster.config("controlplane", {
+      installImage: "ghcr.io/siderolabs/installer:v1.13.0",
+    });
+    await (await maintenanceApi(server, machine)).applyConfiguration({
+      data: encode(valid),
+      mode: Mode.AUTO,
+    });
+    await reach(machine, ({ stage }) => stage === "booting" && machine.installation !== undefined);
+    const api = await configuredApi(server, machine, cluster);
     const address = await reach(machine, () => true);
     const channel = await server.connect(address, await cluster.talosCredentials("os:admin"));
     const imageName = "ghcr.io/siderolabs/installer:v1.13.11";

@@ -98,7 +98,9 @@ const NOTES: readonly Entry[] = [
     minor: 14,
     change: "runs kube-apiserver with TLS 1.3 only, so tls-cipher-suites has no effect",
     advice: "Check that all clients support TLS 1.3.",
-    affects: (config) => isPresent(mainOf(config), "cluster.apiServer.extraArgs.tls-cipher-suites"),
+    affects: (config) =>
+      pickText(mainOf(config), "machine.type") !== "worker" &&
+      isPresent(mainOf(config), "cluster.apiServer.extraArgs.tls-cipher-suites"),
   },
   {
     minor: 14,

@@ -89,7 +89,9 @@ function makeValue(random: Random, type: ConfigType): unknown {
   if (type.form === "enum") return choose(random, type.names.filter(Boolean));
   if (type.form === "scalar") {
     const isNumber = /^(?:u?int|float|octal$)/.test(type.scalar);
-    return choose<unknown>(random, SCALARS[type.scalar] ?? (isNumber ? NUMBERS : TEXTS));
+    return structuredClone(
+      choose<unknown>(random, SCALARS[type.scalar] ?? (isNumber ? NUMBERS : TEXTS)),
+    );
   }
   const value = type.form === "list" ? [] : new Map();
   while (random() < 0.6) addItem(random, value, type);

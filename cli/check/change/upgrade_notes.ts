@@ -22,9 +22,8 @@ export function reportUpgradeNotes(nodes: readonly ChangedNode[]): CheckLine[] {
       ),
       nextStep: note.advice,
     }));
-    const [fixed] = wanted === config || refusal !== undefined
-      ? []
-      : listRejections(config, { from, to });
+    const isFit = refusal === undefined && listRejections(wanted, { from, to }).length === 0;
+    const [fixed] = isFit && wanted !== config ? listRejections(config, { from, to }) : [];
     const message = `Talos ${to} would refuse the running configuration (${fixed})`;
     return fixed === undefined
       ? notes

@@ -65,13 +65,13 @@ function checkName(checks: Checks, name: string): void {
   }
 }
 
-/** A first part with a dot or a colon is the registry. */
+/** A first part with a dot or a colon is the registry. The group is the repository. */
 const IMAGE =
-  /^(?:(?=[^/]*[.:])[\w.-]+(?::\d*)?\/|(?![^/]*[.:][^/]*\/))[a-z0-9._/-]{2,255}(?::[\w.-]{1,128})?(?:@sha256:[0-9a-f]{64})?$/;
+  /^(?:(?=[^/]*[.:])[\w.-]+(?::\d*)?\/|(?![^/]*[.:][^/]*\/))([a-z0-9._/-]{1,255})(?::[\w.-]{1,128})?(?:@sha256:[0-9a-f]{64})?$/;
 
 function checkImage(checks: Checks, name: string, image: string): void {
   if (image === "") addError(checks, "image is required", "image");
-  else if (!IMAGE.test(image)) {
+  else if ((IMAGE.exec(image)?.[1] ?? "").length < (checks.minor >= 15 ? 1 : 2)) {
     const message = `invalid image reference ${quote(image)}: could not parse reference: ${image}`;
     addError(checks, message, "image");
   } else if (!image.includes("@")) {

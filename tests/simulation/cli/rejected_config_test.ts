@@ -52,10 +52,12 @@ Deno.test("a command is refused, and a direct write holds the upgrade until it i
 Deno.test("a change that fixes the patch and upgrades gives each machine the fix first", async () => {
   await using fixture = await start();
   await fixture.patch("clock", CLOCK);
-  const template = await fixture.ctl("cluster export one");
-  ok(template.includes("/dev/rtc0") && template.includes("1.13.0"), template);
-  const changed = template.replace("/dev/rtc0", "/dev/ptp0").replace("1.13.0", STRICT);
-  await fixture.ctl("apply -f FILE", changed);
+  await fixture.wait(15);
+  const files = [
+    (await fixture.ctl("get cluster one -o yaml")).replace("1.13.0", STRICT),
+    (await fixture.ctl("get configpatch 500-clock-one -o yaml")).replace("rtc0", "ptp0"),
+  ];
+  await fixture.ctl("apply -f FILE", files.join("---\n"));
   await finishes(fixture, STRICT);
   deepStrictEqual(installsOf(fixture), ["cp-1 valid", "worker-1 valid"]);
 });
