@@ -5,7 +5,7 @@
 import { modelOf } from "../../../controllers/config/config_text.ts";
 import { CheckReason } from "../../../resources/reasons/check.ts";
 import { listUpgradeNotes } from "../../../talos/config/upgrade_notes.ts";
-import { listRejections } from "../../../talos/config/validate/rejections.ts";
+import { listRejections } from "../../../controllers/lifecycle/upgrade/rejections.ts";
 import { type CheckLine, lineOfReason, onEachNode } from "../report.ts";
 import type { ChangedNode } from "./changed_node.ts";
 

@@ -14,7 +14,7 @@ import type { MachineStatus } from "../../../resources/machine/machine.ts";
 import { whyNoKubernetesOn, whyNoTalosStep } from "../../../resources/talos/compatibility.ts";
 import { isUnknownTalos } from "../../../resources/talos/minors.ts";
 import { listKubernetesImages } from "../../../talos/config/validate/kubernetes_images.ts";
-import { listRejections, type VersionChange } from "../../../talos/config/validate/rejections.ts";
+import { listRejections, type VersionChange } from "./rejections.ts";
 import { etcdSettingsOf } from "../../../talos/config/documents.ts";
 import { NODE_MASK_FLAG } from "../../../talos/config/convert/corrections.ts";
 import { MAIN_KIND } from "../../../talos/config/schema/schema.ts";

@@ -42,7 +42,7 @@ import { talosOf } from "../../../resources/talos/compatibility.ts";
 import { SchematicConfiguration } from "../../../resources/talos/extensions.ts";
 import { OfferedTalosVersion, UpgradeRollout } from "../../../resources/talos/talos_version.ts";
 import { parseContract } from "../../../talos/config/contract.ts";
-import type { VersionChange } from "../../../talos/config/validate/rejections.ts";
+import type { VersionChange } from "./rejections.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
 import { RUNS_SIGNED_IMAGE } from "../../config/image/running_image.ts";
 import type { SchematicPort } from "../../config/image/schematic_change.ts";

@@ -90,16 +90,7 @@ export async function forecast(
   const pruning = await predictPruning(context, configs.patchText);
   const membership = await predictMembershipEffects(context, configs);
   const installs = await predictInstallDisks(context, configs, membership);
-  const moves = [
-    ...membership,
-    ...predictDomainLoss(context, membership),
-    ...installs.effects,
-    ...await predictReleases(context),
-    ...await predictMaintenanceEffects(context),
-    ...await predictRequestEffects(context),
-    ...predictAssignmentEffects(context),
-    ...pruning.effects,
-  ];
+  const moves = [...await predictMoves(context, membership, installs.effects), ...pruning.effects];
   const { differences, unseen, risks: predictedRisks } = await findDifferences(context, configs);
   const ask = (members: Member[]) => dryRun(context, configs, talos, members);
   const answered = await withDryRuns(differences, ask);
@@ -132,6 +123,7 @@ export async function forecast(
   const { risks, problems: refusedRisks } = await assessPredictions(context, predictedRisks);
   predicted.push(...risks.flatMap(warnOfHold));
   const refusedConfigs = listConfigProblems(differences, answered);
+  const refusedByChecks = [hooks, versions, joining].flatMap((each) => each?.problems ?? []);
   const actions = predicted.filter(({ weight }, at) => at < maxListedOf(weight));
   const listed = (ids: readonly string[], weight?: Weight) => ({
     count: ids.length,
@@ -144,13 +136,7 @@ export async function forecast(
       actions.length === predicted.length,
     risks,
     installDisks: installs.disks,
-    problems: [
-      refusedRisks,
-      hooks.problems,
-      versions.problems,
-      joining?.problems ?? [],
-      refusedConfigs,
-    ].flat()
+    problems: [refusedRisks, refusedByChecks, refusedConfigs].flat()
       .map((problem) => ({ ...problem, code: Code.InvalidArgument })),
     effects: answered.slice(0, MAX_EFFECTS).map(({ members, diff, reboot, details }) => ({
       ...listed(members.map(({ metadata }) => metadata.id)),
@@ -166,6 +152,23 @@ export async function forecast(
       ...listed(machines, weight),
     })),
   };
+}
+
+/** The effects on which machines a cluster has, and on what they are asked to do. */
+async function predictMoves(
+  context: PreviewContext,
+  membership: Awaited<ReturnType<typeof predictMembershipEffects>>,
+  installs: readonly Effect[],
+): Promise<Effect[]> {
+  return [
+    ...membership,
+    ...predictDomainLoss(context, membership),
+    ...installs,
+    ...await predictReleases(context),
+    ...await predictMaintenanceEffects(context),
+    ...await predictRequestEffects(context),
+    ...predictAssignmentEffects(context),
+  ];
 }
 
 function listConfigProblems(

@@ -21,17 +21,6 @@ export const MACHINE_SERVER_LIFETIME_MS = 24 * HOUR_MS;
 /** Kubernetes certificates are backdated by this much, as in Talos. */
 const KUBERNETES_LEEWAY_MS = 10_000;
 
-/** The roles that a client of the machine API may have. */
-export const TALOS_ROLES = [
-  "os:admin",
-  "os:operator",
-  "os:reader",
-  "os:etcd:backup",
-  "os:impersonator",
-  "os:image:verifier",
-  "os:meta:writer",
-] as const;
-
 /** Options common to all certificates. */
 interface IssueOptions {
   readonly nowMs: number;

@@ -38,7 +38,8 @@ import {
 } from "./kubernetes_names.ts";
 import { checkAuthority, privateKeyProblem } from "./certificates.ts";
 import { AUTHORIZER_TYPES, resourceProblem } from "./cluster.ts";
-import { isTalosRole, PROTECTED_KUBELET_FIELDS } from "./v1alpha1.ts";
+import { isTalosRole } from "./roles.ts";
+import { PROTECTED_KUBELET_FIELDS } from "./v1alpha1.ts";
 import { checkSubnets } from "./subnets.ts";
 import { checkAuthenticationWebhook, checkAuthorizerWebhook } from "./webhooks.ts";
 

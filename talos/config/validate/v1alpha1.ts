@@ -30,6 +30,7 @@ import { annotationProblems, labelProblems, taintProblems } from "./kubernetes_n
 import { checkCluster, checkCni } from "./cluster.ts";
 import { checkInterfaces } from "./interfaces.ts";
 import { checkRuntimeSpec } from "./oci_spec.ts";
+import { isTalosRole } from "./roles.ts";
 import { checkTimeServers } from "./time_sources.ts";
 
 /** Fields of the kubelet's configuration that Talos sets itself. */
@@ -51,25 +52,6 @@ export const PROTECTED_KUBELET_FIELDS: readonly string[] = [
 
 /** The smallest link MTU that KubeSpan supports. */
 export const MIN_KUBESPAN_MTU = 1280;
-
-/** The roles of the Talos API, each with the first minor version that has it. */
-const ROLES: ReadonlyMap<string, number> = new Map([
-  ["os:admin", 0],
-  ["os:operator", 0],
-  ["os:reader", 0],
-  ["os:etcd:backup", 0],
-  ["os:impersonator", 0],
-  ["os:image:verifier", 13],
-  ["os:meta:writer", 13],
-  ["os:content-library:reader", 15],
-  ["os:content-library:writer", 15],
-]);
-
-/** Whether the Talos that is checked has a role. */
-export function isTalosRole({ minor }: Checks, role: string): boolean {
-  const since = ROLES.get(role);
-  return since !== undefined && since <= minor;
-}
 
 const INSTALL_EXTENSIONS_WARNING = ".machine.install.extensions is deprecated, please see " +
   "https://docs.siderolabs.com/talos/latest/platform-specific-installations/boot-assets";

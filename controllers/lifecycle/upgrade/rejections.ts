@@ -11,7 +11,11 @@
  */
 
 import { isUnknownTalos } from "../../../resources/talos/minors.ts";
-import { describeFinding, type Finding, validateConfig } from "./validate.ts";
+import {
+  describeFinding,
+  type Finding,
+  validateConfig,
+} from "../../../talos/config/validate/validate.ts";
 
 /** A change of the Talos version on a machine. */
 export interface VersionChange {
