@@ -20,7 +20,7 @@ import type {
   ClusterMachineConfigStatus,
 } from "../../resources/config/machine_config.ts";
 import { diffTexts } from "../../talos/config/diff.ts";
-import type { Impact } from "../../talos/config/effects/table.ts";
+import type { Impact } from "../../talos/config/effects/effect.ts";
 
 const MAX_LENGTH = 64 << 10;
 /** The maximum number of changed keys in a message. */

@@ -30,7 +30,7 @@ import type { ClusterMaintenance } from "../../../resources/maintenance/cluster_
 import type { EtcdLoss } from "./etcd_loss.ts";
 import type { FinalCheck } from "../../rollout/disruption/final_check.ts";
 import { appliedTextSha256, hashConfig, nextAddressUpdate } from "../../config/config_hash.ts";
-import type { Impact } from "../../../talos/config/effects/table.ts";
+import type { Impact } from "../../../talos/config/effects/effect.ts";
 import { impactOf } from "../../../talos/config/effects/settings.ts";
 import { findChanges } from "../../safety/probes/deferred.ts";
 import type { NodeDrain } from "../../../proto/gen/batuta/drain_pb.ts";

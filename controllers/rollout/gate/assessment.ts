@@ -5,7 +5,7 @@
 import { observe, type Observed, type Observing, WATCHED_MS } from "./gate.ts";
 import { advance, isMidPeriod, type Progress, remainingMs, type Verdict } from "./stabilization.ts";
 import { type OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
-import type { Impact } from "../../../talos/config/effects/table.ts";
+import type { Impact } from "../../../talos/config/effects/effect.ts";
 import { periodMsOf, probeOverlapMsOf, unaffectedInstancesOf } from "./period.ts";
 
 /** Observations that are further apart do not prove continuous health, in ms. */

@@ -14,7 +14,7 @@ import {
   stabilizationMsOf,
   WORKER_STABILIZATION_MS,
 } from "../../../resources/maintenance/timings.ts";
-import type { Impact } from "../../../talos/config/effects/table.ts";
+import type { Impact } from "../../../talos/config/effects/effect.ts";
 import type { Observation } from "../../safety/evidence/checks.ts";
 import { FRESH_MS } from "../../safety/timers.ts";
 

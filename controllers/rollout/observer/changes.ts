@@ -39,7 +39,7 @@ import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
 import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { PodRestartStatus } from "../../../resources/rotation/rotation.ts";
-import type { Impact } from "../../../talos/config/effects/table.ts";
+import type { Impact } from "../../../talos/config/effects/effect.ts";
 import { lastImpactOf } from "../../config/last_change.ts";
 
 /** How many of the last changed machines of a set are checked although their status is ready. */

@@ -14,7 +14,7 @@
 import { create } from "@bufbuild/protobuf";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { type MachineSlot, SlotWaveSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
-import type { Impact } from "../../../talos/config/effects/table.ts";
+import type { Impact } from "../../../talos/config/effects/effect.ts";
 
 /** A pending change that is not expected to reboot or drain its machine. */
 export interface WaveChange {

@@ -17,11 +17,10 @@ import {
   isControlPlaneEntry,
   WORKER_ENDPOINT,
 } from "../generate/worker_endpoint.ts";
+import type { Effect, Impact } from "./effect.ts";
 import {
   CONTROL_PLANE_ENTRIES_EFFECT,
-  type Effect,
   EFFECT_OF_PATH,
-  type Impact,
   NEWER_TALOS_EFFECT,
   UNKNOWN_EFFECT,
   WORKER_ENDPOINT_EFFECT,

@@ -4,7 +4,7 @@
 
 import { listedNames } from "../../../lib/base/words.ts";
 import type { SettingChange } from "./settings.ts";
-import type { Timing } from "./table.ts";
+import type { Timing } from "./effect.ts";
 
 const MAX_NAMES = 3;
 
