@@ -2,6 +2,7 @@
 
 /** Reads cadences (schedules), and shows each operator what their permissions cover. @module */
 
+import { codeOf } from "../../../lib/base/errors.ts";
 import { findCaller } from "../access/caller.ts";
 import { findScope } from "../access/permission.ts";
 import { subjectOf } from "../errands/output_mask.ts";
@@ -52,7 +53,10 @@ export async function visibleInputOf(call: Call, cadence: Cadence): Promise<Cade
 
 export async function describeCadence(call: Call, cadence: Cadence): Promise<object> {
   const { recipe, run_as } = cadence;
-  const input = await visibleInputOf(call, cadence);
+  // One damaged row must not hide the list, or keep its schedule from being paused.
+  const input = await visibleInputOf(call, cadence).catch((error) =>
+    codeOf(error) === "dataLoss" ? null : Promise.reject(error)
+  );
   const owner = await findCaller(call.sql, run_as);
   const scope = findScope(owner?.permissions ?? [], RIGHTS[recipe.kind].start);
   const command = recipe.kind === "command" ? input?.cmd : undefined;

@@ -75,7 +75,7 @@ export async function readsAuditLog({ page }: Site): Promise<void> {
   const rows = page.getByRole("grid", { name: "Audit events" }).getByRole("row");
   await shows(rows, "schedule.deleted");
   await page.keyboard.type("/ONERROR");
-  await rows.filter({ hasText: "incarnation.run_completed" }).first().waitFor({
+  await rows.filter({ hasText: "schedule.deleted" }).first().waitFor({
     state: "detached",
   });
   await rows.filter({ hasText: "incarnation.unlocked" }).click();
