@@ -49,7 +49,9 @@ export function credentialsAt(
   const hint = key === "value"
     ? String([...path.slice(0, -1), "name"].reduce<unknown>(childOf, document))
     : key;
-  const isWhole = isSecretPath(kind, path) || isCredential(hint, text);
+  const isSecretFile = kind === "InlineDataVolumeConfig" && key === "contents" &&
+    childOf(document, "secret") === true;
+  const isWhole = isSecretFile || isSecretPath(kind, path) || isCredential(hint, text);
   return isWhole ? [{ start: 0, end: text.length, hint }] : findCredentials(text);
 }
 

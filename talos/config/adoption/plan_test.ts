@@ -321,3 +321,11 @@ Deno.test("planAdoption() keeps a field of a newer Talos in a patch, and shows n
   assert.doesNotMatch(patches.map(({ shown }) => shown).join(""), /hush/);
   assert.match(JSON.stringify(planOf(configs, "1.14.0").blockers), /unknown key/);
 });
+
+Deno.test("planAdoption() stores the secrets of Talos 1.15's documents outside its patches", () => {
+  const volume = "{apiVersion: v1alpha1, kind: InlineDataVolumeConfig, name: a, secret: true, " +
+    "files: {note: {contents: hush}}}";
+  const { blockers, patches, secrets } = planOf([configOf("controlplane", [volume], 15)], "1.15.0");
+  assert.deepEqual([blockers, [...secrets.values()]], [[], ["hush"]]);
+  assert.doesNotMatch(patches.map(({ stored }) => stored).join(""), /hush/);
+});
