@@ -47,7 +47,8 @@ const TYPES: Readonly<Record<string, string>> = {
     ContainerImageStatuses.containers.talos.dev+ ContainerInstanceSpecs.containers.talos.dev+
     ContainerSpecs.containers.talos.dev+ ContainerDependencyStatuses.containers.talos.dev++
     ContainerHealthStatuses.containers.talos.dev++ ContainerRunStatuses.containers.talos.dev++
-    ContainerStatuses.containers.talos.dev++
+    ContainerStatuses.containers.talos.dev++ ContainerInstanceStatuses.containers.talos.dev+
+    ContainerLifecycles.containers.talos.dev+ ContainerMountStatuses.containers.talos.dev+
   `,
   controlplane: `
     APIServerConfigs.kubernetes.talos.dev! AdmissionControlConfigs.kubernetes.talos.dev
@@ -132,6 +133,7 @@ const TYPES: Readonly<Record<string, string>> = {
     AcquireConfigStatuses.v1alpha1.talos.dev AdjtimeStatuses.v1alpha1.talos.dev
     BlockDevices.block.talos.dev BlockSymlinks.block.talos.dev BootIDs.runtime.talos.dev+
     BootedEntries.talos.dev DevicesStatuses.runtime.talos.dev Diagnostics.runtime.talos.dev
+    DiscoveredVolumesStatuses.block.talos.dev++
     DiscoveredVolumes.block.talos.dev DiscoveryRefreshRequests.block.talos.dev
     DiscoveryRefreshStatuses.block.talos.dev Disks.block.talos.dev Environments.runtime.talos.dev
     EventSinkConfigs.runtime.talos.dev ExtensionServiceConfigStatuses.runtime.talos.dev
