@@ -62,6 +62,24 @@ const SECRET_PATHS: Readonly<Record<string, readonly string[]>> = {
   WireguardConfig: ["privateKey", "peers.*.presharedKey"],
 };
 
+/** The kinds whose secrets no path describes. */
+const REDACTORS: Readonly<Record<string, (value: Fields) => Fields>> = {
+  [MAIN_KIND]: redactArguments,
+  EtcdCAConfig: redactIssuingKey,
+  InlineDataVolumeConfig: (value) =>
+    value.secret === true ? { ...value, files: redactFiles(value.files) } : value,
+  KubeAPIServerCAConfig: redactIssuingKey,
+  KubeAggregatorCAConfig: redactIssuingKey,
+  KubeEtcdEncryptionConfig: (value) => ({ ...value, config: redactNamed(value.config, "secret") }),
+  SideroLinkConfig: (value) =>
+    typeof value.apiUrl === "string" ? { ...value, apiUrl: redactJoinToken(value.apiUrl) } : value,
+};
+
+/** Whether redaction knows secrets in a kind of document. */
+export function hasSecrets(kind: string): boolean {
+  return Object.hasOwn(SECRET_PATHS, kind) || Object.hasOwn(REDACTORS, kind);
+}
+
 /** Whether the value at a path of a document is always a secret. */
 export function isSecretPath(kind: string, path: readonly string[]): boolean {
   return (SECRET_PATHS[kind] ?? []).map((pattern) => pattern.split(".")).some((steps) =>
@@ -102,7 +120,7 @@ export function redactModel(model: ConfigModel): ConfigModel {
     for (const path of SECRET_PATHS[document.kind] ?? []) {
       value = replaceAt(value, path.split("."));
     }
-    return { ...document, value: redactSpecial(document.kind, value as Fields) };
+    return { ...document, value: REDACTORS[document.kind]?.(value as Fields) ?? value as Fields };
   });
 }
 
@@ -117,28 +135,11 @@ function replaceAt(value: unknown, [step, ...rest]: readonly string[]): unknown 
   return old === undefined ? value : { ...value, [step]: replaceAt(old, rest) };
 }
 
-function redactSpecial(kind: string, value: Fields): Fields {
-  switch (kind) {
-    case "SideroLinkConfig":
-      return typeof value.apiUrl === "string"
-        ? { ...value, apiUrl: redactJoinToken(value.apiUrl) }
-        : value;
-    case "KubeEtcdEncryptionConfig":
-      return { ...value, config: redactNamed(value.config, "secret") };
-    case "InlineDataVolumeConfig":
-      return value.secret === true ? { ...value, files: redactFiles(value.files) } : value;
-    case "EtcdCAConfig":
-    case "KubeAPIServerCAConfig":
-    case "KubeAggregatorCAConfig":
-      // The key is shown as redacted even if it is absent.
-      return typeof value.issuingCA === "object"
-        ? { ...value, issuingCA: { ...value.issuingCA, key: REDACTED_VALUE } }
-        : value;
-    case MAIN_KIND:
-      return redactArguments(value);
-    default:
-      return value;
-  }
+/** The key is shown as redacted even if it is absent. */
+function redactIssuingKey(value: Fields): Fields {
+  return typeof value.issuingCA === "object"
+    ? { ...value, issuingCA: { ...value.issuingCA, key: REDACTED_VALUE } }
+    : value;
 }
 
 /** The names of secret files are hidden too. */

@@ -7,12 +7,14 @@
 
 import assert from "node:assert/strict";
 import { talosMinor } from "../../lib/lang/version.ts";
+import { TALOS_MINORS } from "../../resources/talos/minors.ts";
 import { diffTexts } from "../../talos/config/diff.ts";
 import { applyPatches } from "../../talos/config/patch/patch.ts";
 import {
   type ConfigType,
   documentTypes,
   MAIN_KIND,
+  PREVIOUS_SCHEMA_VERSION,
   type ScalarName,
   SCHEMA_VERSION,
   type StructType,
@@ -36,6 +38,8 @@ function pathsOf(path: string, { fields }: StructType): string[] {
 Deno.test("the field tables name the version of the library that they are compared with", () => {
   const module = Deno.readTextFileSync(new URL("../support/go/machinery/go.mod", import.meta.url));
   assert.equal(/pkg\/machinery v(\S+)/.exec(module)?.[1], SCHEMA_VERSION);
+  const read = TALOS_MINORS.slice(-2).map(({ lastRead }) => lastRead);
+  assert.deepEqual([PREVIOUS_SCHEMA_VERSION, SCHEMA_VERSION], read);
 });
 
 Deno.test("the field tables have every field of Talos's library", { ignore }, async () => {
