@@ -14,7 +14,11 @@ import {
   type KeyKind,
   keyToPem,
 } from "../../talos/config/secrets/keys.ts";
-import { type CertificateAndKey, createCa } from "../../talos/config/secrets/pki.ts";
+import {
+  type CertificateAndKey,
+  createCa,
+  issueCertificate,
+} from "../../talos/config/secrets/pki.ts";
 
 interface Identity {
   readonly cert: string;
@@ -60,5 +64,26 @@ Deno.test("peers of a P-384 CA accept each other, and no certificate of another 
   for (const [kind, hash] of leaves) {
     deepStrictEqual(await shakeHands(ca.crt, await issue(ca, kind, hash)), [true, true], kind);
     deepStrictEqual(await shakeHands(ca.crt, await issue(other, kind, hash)), [false, false], kind);
+  }
+});
+
+Deno.test("during a rotation to P-384, peers accept the certificates of both CAs", async () => {
+  const create = (kind: KeyKind) => createCa({ kind, organization: "talos", nowMs: Date.now() });
+  const next = await create("ecdsa-p384");
+  for (const kind of ["ecdsa-p256", "ed25519"] as const) {
+    const old = await create(kind);
+    for (const [name, issuer] of Object.entries({ old, next })) {
+      const { crt: cert, key } = await issueCertificate(issuer, {
+        commonName: "node",
+        dnsNames: ["node"],
+        usages: ["digitalSignature"],
+        extendedUsages: ["serverAuth", "clientAuth"],
+        notBeforeMs: Date.now(),
+        lifetimeMs: 3_600_000,
+      });
+      for (const trusted of [old.crt + next.crt, next.crt + old.crt]) {
+        deepStrictEqual(await shakeHands(trusted, { cert, key }), [true, true], `${kind}, ${name}`);
+      }
+    }
   }
 });

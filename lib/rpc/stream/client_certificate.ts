@@ -41,7 +41,15 @@ export function isIssuedBy(
   if (nowMs < Date.parse(certificate.validFrom) || nowMs > Date.parse(certificate.validTo)) {
     return false;
   }
-  return parseCaBundle(authorities).some((authority) =>
-    certificate.issuer === authority.subject && certificate.verify(authority.publicKey)
-  );
+  return parseCaBundle(authorities).some((authority) => isSignedBy(certificate, authority));
+}
+
+/** Whether a certificate names this CA as its issuer, and has its signature. */
+export function isSignedBy(certificate: X509Certificate, authority: X509Certificate): boolean {
+  try {
+    return certificate.issuer === authority.subject && certificate.verify(authority.publicKey);
+  } catch {
+    // The runtime throws if the CA's key is on another curve than the signature.
+    return false;
+  }
 }

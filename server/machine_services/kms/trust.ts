@@ -10,7 +10,7 @@
 import { X509Certificate } from "node:crypto";
 import { rootCertificates } from "node:tls";
 import { readKeyFile } from "../../../lib/base/text_file.ts";
-import { parseCaBundle } from "../../../lib/rpc/stream/client_certificate.ts";
+import { isSignedBy, parseCaBundle } from "../../../lib/rpc/stream/client_certificate.ts";
 import { WITHOUT_JOIN_CA } from "../../../talos/config/join_ca.ts";
 import { joinCertificateOf } from "../../config/api_url.ts";
 import type { Config } from "../../config/parse_config.ts";
@@ -43,8 +43,7 @@ function chainsTo(roots: readonly string[], pem: string): boolean {
   const unused = new Set(intermediates);
   for (let current = leaf; current !== undefined;) {
     const issued = current;
-    const isIssuer = (issuer: X509Certificate): boolean =>
-      issued.issuer === issuer.subject && issued.verify(issuer.publicKey);
+    const isIssuer = (issuer: X509Certificate): boolean => isSignedBy(issued, issuer);
     if (authorities.some(isIssuer)) return true;
     current = [...unused].find(isIssuer);
     if (current !== undefined) unused.delete(current);
