@@ -13,11 +13,9 @@ import { OfferedTalosVersion } from "../talos/talos_version.ts";
 import { isImporting } from "./adoption.ts";
 import { ClusterMachine } from "./cluster_machine.ts";
 import { MachineSetNode } from "./machine_set.ts";
+import { FIRST_MINOR_WITH } from "../talos/minors.ts";
 
 const FIELD = "spec.features.diskEncryption";
-
-/** The first Talos version whose installed image gets the server's address from the server. */
-const FIRST_MINOR = 10;
 
 /** The rule for writes to a Cluster. */
 export const checkDiskEncryption: Rule<typeof ClusterSpecSchema> = (change, refuse, context) => {
@@ -54,7 +52,7 @@ function findFilledDisks(
 function findOldTalos(version: string, { find }: RuleContext): string | undefined {
   const offered = find(OfferedTalosVersion, version);
   const minor = talosMinor(offered === undefined ? version : talosOf(offered));
-  if (minor < 0 || minor >= FIRST_MINOR) return undefined;
-  return `needs Talos 1.${FIRST_MINOR} or later, not ${version}: an older installed image may ` +
+  if (minor < 0 || minor >= FIRST_MINOR_WITH.imageArguments) return undefined;
+  return `needs Talos 1.${FIRST_MINOR_WITH.imageArguments} or later, not ${version}: an older installed image may ` +
     "lack the server's address, without which the machine cannot unlock its disk";
 }

@@ -7,6 +7,7 @@ import { parseVersion, talosMinor } from "../../lib/lang/version.ts";
 import { LABEL_INSTALLED, LABEL_STATIC_MACHINE } from "../labels.ts";
 import type { MachineStatus } from "./machine.ts";
 import { whyNoTalosStep } from "../talos/compatibility.ts";
+import { FIRST_MINOR_WITH } from "../talos/minors.ts";
 
 /** The major and minor number of a version, such as `1.13`. */
 export function releaseOf(version: string): string {
@@ -19,7 +20,8 @@ export function canInstall(running: string, wanted: string): boolean {
   if (own === undefined || other === undefined || own.major !== other.major) return false;
   // From Talos 1.13 the server chooses the version to install. Older ones install their own
   // version.
-  return own.minor === other.minor || own.minor >= 13 && own.minor < other.minor;
+  return own.minor === other.minor ||
+    own.minor >= FIRST_MINOR_WITH.lifecycleService && own.minor < other.minor;
 }
 
 /** The next step for a machine that cannot install a version. */

@@ -36,6 +36,28 @@ export const TALOS_MINORS: readonly TalosMinor[] = [
   { minor: 15, lastRead: "1.15.0", etcd: "3.7", kubernetes: [33, 38], replaces: [13, 16] },
 ];
 
+/** The first minor version of Talos with each feature. The configuration schema marks its own. */
+export const FIRST_MINOR_WITH = {
+  /** It stores a node token. */
+  nodeToken: 6,
+  /** It reads the kernel argument `talos.config.inline`. */
+  inlineConfig: 8,
+  /** An installed machine boots with its image's kernel arguments, not with those of its media. */
+  imageArguments: 10,
+  /** The image factory has an installer for each platform. */
+  unifiedInstaller: 10,
+  /** The image factory serves its talosctl. */
+  factoryTalosctl: 11,
+  /** It reads a configuration that is embedded in the image. */
+  embeddedConfig: 12,
+  /** It has `LifecycleService`, which installs and upgrades to a version of the caller's choice. */
+  lifecycleService: 13,
+  /** It does not install itself when a configuration is applied. */
+  separateInstallation: 14,
+  /** It has `MDService`, which destroys software RAID arrays. */
+  mdService: 14,
+} as const;
+
 /** The number of the oldest minor version that the server supports. */
 export const FIRST_KNOWN_MINOR: number = Math.min(...TALOS_MINORS.map(({ minor }) => minor));
 

@@ -11,7 +11,6 @@
 
 import type { Logger } from "../../lib/base/log.ts";
 import {
-  FIRST_INLINE,
   withInline,
   withJoinProxy,
   withSiteDocuments,
@@ -32,9 +31,7 @@ import {
   namesConfig,
 } from "../../controllers/config/image/join_ca_arguments.ts";
 import { joinCaIn, withJoinCa } from "../../talos/config/join_ca.ts";
-
-/** The first Talos minor version that reads an embedded configuration. */
-const FIRST_EMBEDDED = 12;
+import { FIRST_MINOR_WITH } from "../../resources/talos/minors.ts";
 
 /** The current settings without secrets; `undefined` if the server never had any. */
 export function publicSite(state: StateView): SiteSettings | undefined {
@@ -80,7 +77,7 @@ export function warnOfOmittedCa(state: StateView, log: Logger): void {
 export function joinConfigWithSite(join: JoinConfig, site: SiteSettings | undefined): JoinConfig {
   return {
     kernelArgs: withInline(withJoinProxy(join.kernelArgs, site), site, joinCaIn(join.config)),
-    config: withSiteDocuments(join.config, site, FIRST_INLINE),
+    config: withSiteDocuments(join.config, site, FIRST_MINOR_WITH.inlineConfig),
   };
 }
 
@@ -99,9 +96,9 @@ export function customizationWithSite(
   minor: number,
 ): { readonly embeddedMachineConfiguration?: string; readonly extraKernelArgs: string[] } {
   // An inline configuration would replace an embedded one.
-  const isEmbedded = minor >= FIRST_EMBEDDED || embedded !== "";
+  const isEmbedded = minor >= FIRST_MINOR_WITH.embeddedConfig || embedded !== "";
   const config = isEmbedded
-    ? withSiteDocuments(embedded, site, Math.max(minor, FIRST_EMBEDDED))
+    ? withSiteDocuments(embedded, site, Math.max(minor, FIRST_MINOR_WITH.embeddedConfig))
     : "";
   const all = withJoinProxy(args, site);
   if (!isEmbedded) return { extraKernelArgs: withInline(all, site, ca) };

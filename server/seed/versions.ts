@@ -27,7 +27,11 @@ import { KubernetesVersion } from "../../resources/kubernetes/upgrade.ts";
 import { ANNOTATION_TALOS_VERSION } from "../../resources/labels.ts";
 import { Quirks } from "../../resources/media/media.ts";
 import { talosOf, whyNoKubernetesOn } from "../../resources/talos/compatibility.ts";
-import { FIRST_KNOWN_MINOR, isUnknownTalos } from "../../resources/talos/minors.ts";
+import {
+  FIRST_KNOWN_MINOR,
+  FIRST_MINOR_WITH,
+  isUnknownTalos,
+} from "../../resources/talos/minors.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { type ReleaseSettings, releaseSourceOf } from "../config/kubernetes_releases_section.ts";
 import type { Config, OfferedVersion } from "../config/parse_config.ts";
@@ -105,9 +109,9 @@ async function writeVersions(
     await putResource(state, Quirks, {
       id: version,
       spec: {
-        supportsUnifiedInstaller: minor >= 10,
-        supportsFactoryTalosctl: minor >= 11,
-        supportsEmbeddedConfig: minor >= 12,
+        supportsUnifiedInstaller: minor >= FIRST_MINOR_WITH.unifiedInstaller,
+        supportsFactoryTalosctl: minor >= FIRST_MINOR_WITH.factoryTalosctl,
+        supportsEmbeddedConfig: minor >= FIRST_MINOR_WITH.embeddedConfig,
       },
     });
     await putResource(state, OfferedTalosVersion, {

@@ -59,6 +59,7 @@ import { missingFrom, siteArgumentsOf } from "./site_arguments.ts";
 import { CURRENT_SITE } from "../site_inputs.ts";
 import { isSameSchematic, mayBeRunning } from "./system_image.ts";
 import { systemDiskOf } from "../install/installation_plan.ts";
+import { FIRST_MINOR_WITH } from "../../../resources/talos/minors.ts";
 
 const CLUSTER = parent(Cluster, LABEL_CLUSTER);
 
@@ -100,9 +101,6 @@ const ASK_AGAIN_MS = 30_000;
 
 /** The default schematic. */
 const PLAIN = /^$|^376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba$/;
-
-/** Up to this version the installer copies the kernel arguments that the machine booted with. */
-const LAST_MINOR_THAT_COPIES = 9;
 
 export function schematicConfigurationController(
   { schematics, installImages }: {
@@ -223,8 +221,8 @@ function questionOf(
   const { original, earlier } = historyOf(facts);
   const minor = talosMinor(status.spec.talosVersion);
   // From Talos 1.10 on, the image itself must contain the server's address.
-  const losesArgs = minor >= 0 && minor <= LAST_MINOR_THAT_COPIES &&
-    talosMinor(talos) > LAST_MINOR_THAT_COPIES;
+  const losesArgs = minor >= 0 && minor < FIRST_MINOR_WITH.imageArguments &&
+    talosMinor(talos) >= FIRST_MINOR_WITH.imageArguments;
   const known = earlier.filter((each) => each.settingsHash === settingsKey(requested))
     .map((each) => each.id);
   const { fullId } = status.spec.schematic;
@@ -341,7 +339,7 @@ export function planSchematicConfiguration(
     !runsClusterVersion(facts);
   if (isInstalled && !losesToken) return decided(fullId);
   const minor = talosMinor(talosVersion);
-  const isCopied = minor >= 0 && minor <= LAST_MINOR_THAT_COPIES;
+  const isCopied = minor >= 0 && minor < FIRST_MINOR_WITH.imageArguments;
   if (isCopied || !namesSchematic(template)) {
     return decided(fullId, "");
   }

@@ -17,9 +17,7 @@ import {
 } from "../../../resources/talos/kernel_arguments.ts";
 import { embeddedConfigOf, schematicParts } from "../../../talos/config/schematic_text.ts";
 import { argumentsWithJoinCa, INLINE, inlineArgument } from "./join_ca_arguments.ts";
-
-/** The first Talos minor version that reads `talos.config.inline`. */
-export const FIRST_INLINE = 8;
+import { FIRST_MINOR_WITH } from "../../../resources/talos/minors.ts";
 
 /** The kernel's limit of 2,048 bytes, less the arguments of Talos and of the bootloader. */
 const MAX_ARGS_LENGTH = 1_700;
@@ -35,7 +33,7 @@ export function withSiteDocuments(
   minor: number,
 ): string {
   if (site === undefined) return config;
-  const contract = contractOf(1, minor < 0 ? FIRST_INLINE : minor);
+  const contract = contractOf(1, minor < 0 ? FIRST_MINOR_WITH.inlineConfig : minor);
   return withServerDocuments(config, siteDocuments(site, contract));
 }
 
@@ -55,7 +53,7 @@ export function withJoinProxy(args: readonly string[], site: SiteSettings | unde
 
 /** Adds the join CA as an argument, with the site's documents if they fit on the command line. */
 export function withInline(args: string[], site: SiteSettings | undefined, ca = ""): string[] {
-  const config = withSiteDocuments("", site, FIRST_INLINE);
+  const config = withSiteDocuments("", site, FIRST_MINOR_WITH.inlineConfig);
   const needed = argumentsWithJoinCa(args, ca);
   if (config === "" || args.some((arg) => arg.includes(INLINE))) return needed;
   const all = argumentsWithJoinCa([...args, inlineArgument(config)], ca);

@@ -35,6 +35,7 @@ import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import type { LiveStatus } from "../../shared/live_status.ts";
 import { talosMinor } from "../../../lib/lang/version.ts";
+import { FIRST_MINOR_WITH } from "../../../resources/talos/minors.ts";
 
 /** The inputs of an installation, in addition to the ClusterMachine. */
 export interface InstallationFacts {
@@ -77,11 +78,6 @@ export type InstallAction =
   }
   | { readonly kind: "reboot"; readonly target: TalosTarget };
 
-/** The first Talos minor version that does not install when a configuration is applied. */
-const FIRST_WITHOUT_INSTALL = 14;
-/** The first Talos minor version that has the installer call. */
-export const FIRST_WITH_INSTALL_CALL = 13;
-
 /** A failed installation is tried again after this time, in ms; it doubles each time. */
 const FIRST_PAUSE_MS = 10_000;
 const LONGEST_PAUSE_MS = 30 * 60_000;
@@ -97,8 +93,8 @@ export function needsInstallCall(
   contract: string,
 ): boolean {
   const minor = talosMinor(status?.spec.talosVersion ?? "");
-  return minor >= FIRST_WITH_INSTALL_CALL &&
-    Math.max(minor, talosMinor(contract)) >= FIRST_WITHOUT_INSTALL;
+  return minor >= FIRST_MINOR_WITH.lifecycleService &&
+    Math.max(minor, talosMinor(contract)) >= FIRST_MINOR_WITH.separateInstallation;
 }
 
 /** Whether the machine got a configuration, or may have got one. */

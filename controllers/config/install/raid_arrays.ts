@@ -20,8 +20,8 @@ import {
   hasNoKnownFormat,
   hasOperatingSystem,
 } from "../../../resources/machine/disks.ts";
+import { FIRST_MINOR_WITH } from "../../../resources/talos/minors.ts";
 
-const FIRST_WITH_MD_SERVICE = 14;
 const MEMBER_FORMAT = "linux_raid_member";
 
 /** A disk, and the arrays that use it. */
@@ -32,7 +32,7 @@ export interface DiskWithArrays {
 
 /** Whether a Talos version has the call that destroys an array. */
 export function canDestroyArrays(talosVersion: string): boolean {
-  return talosMinor(talosVersion) >= FIRST_WITH_MD_SERVICE;
+  return talosMinor(talosVersion) >= FIRST_MINOR_WITH.mdService;
 }
 
 /** Whether a path is that of a software RAID array. */

@@ -26,6 +26,7 @@ import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import { talosMinor } from "../../../lib/lang/version.ts";
 import { fingerprintOf, physicalMacAddresses } from "./hardware.ts";
+import { FIRST_MINOR_WITH } from "../../../resources/talos/minors.ts";
 
 const INPUTS = {
   link: one(Link),
@@ -66,9 +67,6 @@ export function nodeTokenController({ newToken, onTokenAssigned }: NodeTokenPort
   });
 }
 
-/** The first Talos minor version that stores a node token (1.6). */
-const FIRST_MINOR = 6;
-
 /** Decides whether the machine keeps its token or needs a new one. */
 export function planNodeToken(
   _machine: Resource<typeof Machine>,
@@ -85,7 +83,7 @@ export function planNodeToken(
   if (!isComplete || version === undefined) {
     return wait(MachineReason.WaitingForMachineData("Talos version and network interfaces"));
   }
-  if (talosMinor(version.spec.version) < FIRST_MINOR) {
+  if (talosMinor(version.spec.version) < FIRST_MINOR_WITH.nodeToken) {
     return { kind: "destroy", reason: `Talos ${version.spec.version} keeps no node token` };
   }
   return {
