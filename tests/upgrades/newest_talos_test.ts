@@ -3,7 +3,14 @@
 
 /** The life of a cluster on Talos 1.15, by the commands of its user. @module */
 
-import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from "node:assert/strict";
+import {
+  deepStrictEqual,
+  doesNotMatch,
+  match,
+  notStrictEqual,
+  ok,
+  strictEqual,
+} from "node:assert/strict";
 import { randomInt, X509Certificate } from "node:crypto";
 import { hardwareOf } from "../../lab/hardware.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
@@ -12,6 +19,9 @@ import { findResources } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { configFacts, parseDocuments } from "../../talos/config/documents.ts";
+import { issueTalosClientCertificate } from "../../talos/config/secrets/certificates.ts";
+import { writeTalosconfig } from "../../talos/config/secrets/talosconfig.ts";
+import { batutaCommand } from "../support/program.ts";
 import { runCtl } from "../gitops/site.ts";
 import { DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";
 import { createResource, within } from "../support/server_process.ts";
@@ -87,6 +97,19 @@ async function rotateBoth({ ctl, machines: [plane, worker] }: Site): Promise<voi
   deepStrictEqual(curvesOf(plane), ["P-384", "P-384"]);
 }
 
+async function checkAsReader({ machines: [plane], addresses, folder }: Site): Promise<string> {
+  const { crt = "", key = "" } = configFacts(parseDocuments(plane.config ?? "")).osCa ?? {};
+  const client = await issueTalosClientCertificate({ crt, key }, {
+    roles: ["os:reader"],
+    nowMs: Date.now(),
+  });
+  const contexts = new Map([["one", { endpoints: addresses.slice(0, 1), ca: crt, client }]]);
+  await Deno.writeTextFile(`${folder}/reader`, writeTalosconfig({ context: "one", contexts }));
+  const args = ["check", "--talosconfig", `${folder}/reader`];
+  const { stdout } = await batutaCommand({ args, stdout: "piped" }).output();
+  return new TextDecoder().decode(stdout);
+}
+
 async function moveTo({ ctl, machines }: Site, talos: string): Promise<void> {
   await ctl(`cluster upgrade one --talos ${talos} ${WAIT}`);
   for (const machine of machines.slice(0, 2)) strictEqual(machine.view().version, `v${talos}`);
@@ -115,6 +138,11 @@ Deno.test("a cluster that begins on Talos 1.15 is changed, detached and adopted"
     match(refusal, /1\.15/);
     await ctl(`cluster upgrade one --kubernetes 1.38 ${WAIT}`);
     match(worker.config ?? "", /kubelet:v1\.38\.0/);
+  });
+  await t.step("a check with the role os:reader", async () => {
+    const report = await checkAsReader(site);
+    match(report, /1\.15\.0/);
+    doesNotMatch(report, /not authorized|permission ?denied/i);
   });
   await t.step("a detach and an adoption reboot nothing", async () => {
     const move = `cluster set one --control-plane-endpoint https://${addresses[0]}:6443`;
