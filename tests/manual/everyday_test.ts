@@ -30,7 +30,7 @@ async function startLab(cleanup: AsyncDisposableStack): Promise<Lab> {
   const address = `127.0.0.1:${freeTcpPort()}`;
   const shell = await openShell(`http://${address}`, cleanup);
   await shell.start(
-    `batuta lab --machines ${MACHINES} --api-bind ${address} --no-download --no-kubernetes --no-cluster`,
+    `batuta lab --talos 1.12.11 --machines ${MACHINES} --api-bind ${address} --no-download --no-kubernetes --no-cluster`,
   ).expect(/Look around/);
   const run = async (command: string, isOk: boolean): Promise<string> => {
     const result = await shell.ctl(command.split(" "));
