@@ -40,7 +40,8 @@ export const ROLE_CASES: Cases = {
       install -D -o deploy /opt/key.pub ~deploy/.ssh/authorized_keys
       printf 'deploy ALL=(ALL) NOPASSWD: ALL\nDefaults !fqdn\n' >/etc/sudoers.d/test
       echo "127.0.0.1 $(hostname)" >>/etc/hosts`);
-    const variables = "ansible_user=deploy\nansible_become=true\nsoul_path=/usr/local/bin/batuta";
+    const variables =
+      "ansible_user=deploy\nansible_become=true\nansible_remote_tmp=~/.ansible/tmp\nsoul_path=/usr/local/bin/batuta";
     const outcomes = await applyWithBoth(ansibleOnPath(), {
       "site/roles/app/tasks/main.yml": LOGIN_TASKS,
     }, { hosts: ["web1"], remote: { sshConfig, variables } });
