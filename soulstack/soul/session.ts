@@ -66,7 +66,10 @@ export async function runSession(
   const apply = async (request: ApplyRequest, run: KnownRun) => {
     const { applyId, attempt, passage, dryRun: isDryRun } = request;
     // A real run must never see the simulated changes of a dry run.
-    if (run.isDryRun !== isDryRun) Object.assign(run, { isDryRun, memory: new RunMemory() });
+    if (run.isDryRun !== isDryRun) {
+      await run.memory.stopIdle();
+      Object.assign(run, { isDryRun, memory: new RunMemory() });
+    }
     const isResumable = resumeWithinMs(request) !== undefined;
     const reply: typeof send = (message) => {
       // The next agent process answers such a request.
@@ -133,6 +136,7 @@ export async function runSession(
   } finally {
     downloads.close();
     await queue;
+    await Promise.all([...runs.values()].map(({ memory }) => memory.stopIdle()));
   }
   return isSuccess && !signal.aborted;
 }

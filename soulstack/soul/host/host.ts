@@ -31,6 +31,12 @@ export class RunMemory {
   /** The last task that a dry run would have changed the host with. */
   changingTask: string | undefined;
   hasFreshPackageLists = false;
+  /** The processes that wait for a later task of the run. */
+  readonly idle = new Set<{ stop(): Promise<unknown> }>();
+
+  async stopIdle(): Promise<void> {
+    await Promise.all([...this.idle].map((each) => each.stop()));
+  }
 }
 
 export interface Host {

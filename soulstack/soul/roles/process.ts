@@ -83,7 +83,7 @@ export async function runRoleProcess(
   onEvent: OnEvent,
 ): Promise<RoleExit> {
   host.signal.throwIfAborted();
-  const runner = RoleRunner.take(python, installation, host);
+  const runner = await RoleRunner.take(python, installation, host);
   const groups = new Set<number>();
   const signalAll = (signal: Deno.Signal) => {
     for (const pid of [runner.pid, ...groups]) signalGroup({ pid }, signal);
@@ -97,6 +97,7 @@ export async function runRoleProcess(
   let exit: Awaited<ReturnType<typeof follow>>;
   let ownErrors = "";
   try {
+    host.signal.throwIfAborted();
     Deno.mkdirSync(host.cleanup.adopt(runner.project, discard), { mode: 0o700 });
     writeTree(runner.project, project);
     await runner.send(`\n${JSON.stringify(request)}`);

@@ -48,8 +48,6 @@ export interface Installation {
   readonly collections: readonly string[];
 }
 
-const idleRunners = new WeakMap<RunMemory, RoleRunner>();
-
 /** Ansible's modules see the environment of the login. That of a permanent agent is no login's. */
 function sessionEnvironment({ isDaemon }: Host): Record<string, string> {
   if (isDaemon) return { ...networkEnvironment(), ...childEnvironment(/^LANG$/) };
@@ -74,7 +72,7 @@ export class RoleRunner {
   readonly #key: string;
   readonly #child: Deno.ChildProcess;
   readonly #input: WritableStreamDefaultWriter<Uint8Array>;
-  #idleTimer: ReturnType<typeof setTimeout> | undefined;
+  #idle: { memory: RunMemory; timer: ReturnType<typeof setTimeout> } | undefined;
   #hasExited = false;
 
   private constructor(key: string, python: string, installation: Installation, host: Host) {
@@ -100,17 +98,14 @@ export class RoleRunner {
   }
 
   /** Returns the run's idle process if it has the same installation, and otherwise a new one. */
-  static take(python: string, installation: Installation, host: Host): RoleRunner {
+  static async take(python: string, installation: Installation, host: Host): Promise<RoleRunner> {
     const key = JSON.stringify([findProgram(python), findProgram("sudo"), installation]);
-    const idle = idleRunners.get(host.memory);
-    idleRunners.delete(host.memory);
-    if (idle === undefined) return new RoleRunner(key, python, installation, host);
-    clearTimeout(idle.#idleTimer);
-    if (idle.#key === key && !idle.#hasExited) {
-      idle.#child.ref();
+    const idle = host.memory.idle.values().find((each) => each instanceof RoleRunner);
+    if (idle && idle.#key === key && !idle.#hasExited) {
+      idle.#wake();
       return idle;
     }
-    void idle.stop();
+    await idle?.stop();
     return new RoleRunner(key, python, installation, host);
   }
 
@@ -128,19 +123,23 @@ export class RoleRunner {
     return this.#input.close().catch(() => {});
   }
 
-  /** Keeps the process for the run's next role. When the agent exits, its input ends. */
+  /** Keeps the process for the run's next role. If the agent is killed, its input ends. */
   keep({ memory }: Host): void {
-    idleRunners.set(memory, this);
+    memory.idle.add(this);
     this.#child.unref();
-    this.#idleTimer = setTimeout(() => {
-      idleRunners.delete(memory);
-      void this.stop();
-    }, IDLE_MS).unref();
+    this.#idle = { memory, timer: setTimeout(() => void this.stop(), IDLE_MS).unref() };
+  }
+
+  #wake(): void {
+    this.#idle?.memory.idle.delete(this);
+    clearTimeout(this.#idle?.timer);
+    this.#child.ref();
   }
 
   /** Waits for the end of the process, and returns the end of its error output. */
   async stop(): Promise<string> {
     const output = new CapturedOutput(0);
+    this.#wake();
     await this.closeInput();
     while (!(await this.lines.next()).done);
     for await (const chunk of this.#child.stderr) output.add(chunk);
