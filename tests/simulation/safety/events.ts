@@ -9,6 +9,7 @@ import type { Site } from "./site.ts";
 import { ROLLOUTS } from "./holds.ts";
 import { BAD_KUBERNETES, GOOD_KUBERNETES, GOOD_VERSIONS } from "./versions.ts";
 import { CLUSTER, type World } from "../world/world.ts";
+import { hasEtcdControllers } from "../../../lab/versions.ts";
 
 const HOOK_JOBS = ["set", "silence", "expire", "unset"] as const;
 
@@ -26,6 +27,8 @@ export async function startOperation(site: Site): Promise<void> {
   };
   const mode = chance.pick(["plain", "plain", "plain", "now", "staged"] as const);
   const reboot = () => user.request(machine, Purpose.REBOOT, chance.happens(0.2));
+  const changeEtcd = (): Promise<void> =>
+    chance.happens(0.5) ? user.patches.change("etcd") : user.patches.breakComponent("etcd", false);
   await chance.pick([
     () => user.patches.change("udev"),
     ...user.profile.hasWaves
@@ -44,6 +47,7 @@ export async function startOperation(site: Site): Promise<void> {
         mode === "staged" ? "plain" : mode,
       ),
     () => chance.pick([rotateCa, stagePatch])(site),
+    ...hasEtcdControllers(user.version) ? Array.from({ length: 6 }, () => changeEtcd) : [],
     () => user.profile.hasProvider || membership.addWithDisk(),
     reboot,
     reboot,

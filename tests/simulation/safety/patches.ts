@@ -89,11 +89,12 @@ export class Patches {
   }
 
   /** Changes a setting: `udev` reboots, a flag restarts its component, and the others do neither. */
-  async change(kind: "udev" | "sysctl" | "label" | Exclude<Program, "etcd">): Promise<void> {
+  async change(kind: "udev" | "sysctl" | "label" | Program): Promise<void> {
     const number = ++this.#serial;
+    const flag = kind === "etcd" ? `snapshot-count: ${20_000 + number}` : `v: ${number}`;
     const changed = kind === "udev" || kind === "sysctl" || kind === "label"
       ? { [kind]: number }
-      : { flags: { ...this.#settings.flags, [kind]: `v: ${number}` } };
+      : { flags: { ...this.#settings.flags, [kind]: flag } };
     this.#world.command(kind === "udev" ? "patch with a reboot" : "patch", kind);
     await this.#publish({ ...this.#settings, ...changed });
   }
@@ -135,7 +136,7 @@ export class Patches {
       program,
       isBad(flag) ? this.#good.flags[program as Program] : flag,
     ]);
-    // A machine reads the flags of etcd only when it boots.
+    // Up to Talos 1.14, a machine reads the flags of etcd only when it boots.
     const next = udev < 0 ? this.#good.udev : isBad(flags.etcd) ? ++this.#serial : udev;
     await this.#publish({ ...this.#settings, udev: next, flags: Object.fromEntries(corrected) });
   }
