@@ -25,7 +25,8 @@ import {
 } from "../proto/gen/talos/resource/k8s_pb.ts";
 import { ConfigSpecSchema, ServiceSpecSpecSchema } from "../proto/gen/talos/resource/etcd_pb.ts";
 import { ServiceSpecSchema } from "../proto/gen/talos/resource/v1alpha1_pb.ts";
-import { type ExtraArgs, extraArgsOf } from "./extra_args.ts";
+import { type EtcdProcess, missingEtcdSettings } from "./etcd_process.ts";
+import { type ExtraArgs, extraArgsOf, missingFlags } from "./extra_args.ts";
 
 /** A running Talos service. */
 export interface RunningService {
@@ -70,14 +71,6 @@ export interface PodStatus {
   readonly restarts?: number;
   /** The ID of the container that exited last; empty if none has. */
   readonly exitedContainer?: string;
-}
-
-/** The etcd process of Talos 1.15 and later, which Talos restarts when its settings change. */
-export interface EtcdProcess {
-  /** Absent while it does not run. */
-  readonly startedMs: number | undefined;
-  /** The configured image or extra arguments that it lacks. Talos keeps it if it denies one of them. */
-  readonly missingSettings: readonly string[];
 }
 
 /** The Kubernetes components of one machine. */
@@ -200,32 +193,20 @@ export async function readComponents(
   const podFiles = inputs && comparePodFiles(inputs, specOf(ConfigStatusSpecSchema, files).version);
   const registersNode = !skipNodeRegistration;
   const isEtcdHealthy = isControlPlane ? etcd?.isHealthy === true : undefined;
-  return {
-    nodename,
-    registersNode,
-    kubelet,
-    kubeletSpec,
-    isEtcdHealthy,
-    ...missingSettings && { etcdProcess: { startedMs: etcd?.startedMs, missingSettings } },
-    staticPods,
-    podFiles,
-  };
+  const etcdProcess = missingSettings && { startedMs: etcd?.startedMs, missingSettings };
+  const ofControlPlane = { isEtcdHealthy, etcdProcess, staticPods, podFiles };
+  return { nodename, registersNode, kubelet, kubeletSpec, ...ofControlPlane };
 }
 
-/** Talos stops etcd before it updates the EtcdServiceSpec, so that describes the running process. */
 async function readMissingEtcdSettings(
   state: ResourceSource,
   deadline: Deadline,
 ): Promise<string[] | undefined> {
-  const read = (type: string) =>
-    findOnMachine(state, ["etcd", `${type}.etcd.talos.dev`, "etcd"], deadline);
-  const service = await read("EtcdServiceSpecs");
-  const config = service && await read("EtcdConfigs");
-  if (config === undefined) return undefined;
-  const wanted = specOf(ConfigSpecSchema, config);
-  const { image, args } = specOf(ServiceSpecSpecSchema, service);
-  const flags = missingFlags(wanted.extraArgs, { args }).map((flag) => `--${flag}`);
-  return image === wanted.image ? flags : ["its image", ...flags];
+  const read = (type: string) => findOnMachine(state, ["etcd", type, "etcd"], deadline);
+  const service = await read("EtcdServiceSpecs.etcd.talos.dev");
+  const config = service && await read("EtcdConfigs.etcd.talos.dev");
+  return config &&
+    missingEtcdSettings(specOf(ConfigSpecSchema, config), specOf(ServiceSpecSpecSchema, service));
 }
 
 /** The joined versions; `undefined` before Talos has derived them from the configuration. */
@@ -317,6 +298,8 @@ function staticPodOf(
   report: Resource | undefined,
 ): StaticPod {
   const { pod } = specOf(StaticPodSpecSchema, definition);
+  const container = valueAt(pod, "spec", "containers", "0");
+  const args = ["command", "args"].flatMap((key) => valueAt(container, key)).map(textOf);
   const versions = Object.fromEntries(
     Object.entries(valueAt(pod, "metadata", "annotations") ?? {})
       .filter(([key]) => key.startsWith("talos.dev/"))
@@ -324,27 +307,13 @@ function staticPodOf(
   );
   return {
     name,
-    image: textOf(valueAt(pod, "spec", "containers", "0", "image")),
+    image: textOf(valueAt(container, "image")),
     versions,
     isRendered: config?.version === undefined ||
       config.version === versions["talos.dev/config-version"],
-    missingFlags: missingFlags(config?.extraArgs ?? {}, valueAt(pod, "spec", "containers", "0")),
+    missingFlags: missingFlags(config?.extraArgs ?? {}, args),
     status: report && podStatusOf(specOf(StaticPodStatusSpecSchema, report).podStatus),
   };
-}
-
-/** Talos adds its own values to some lists, so each requested item is looked for. */
-function missingFlags(extraArgs: PodConfig["extraArgs"], container: unknown): string[] {
-  const args = ["command", "args"].flatMap((key) => valueAt(container, key)).map(textOf);
-  const itemsOf = (values: readonly string[]): string[] =>
-    values.flatMap((value) => value.split(",")).map((item) => item.trim()).filter(Boolean);
-  return Object.entries(extraArgs).flatMap(([flag, { values }]) => {
-    const prefix = `--${flag}=`;
-    const rendered = itemsOf(
-      args.flatMap((arg) => arg.startsWith(prefix) ? arg.slice(prefix.length) : []),
-    );
-    return itemsOf(values).every((item) => rendered.includes(item)) ? [] : flag;
-  });
 }
 
 function podStatusOf(status: unknown): PodStatus {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Reads the extra arguments of a Kubernetes component from any Talos version. @module */
+/** Reads the extra arguments of a component from any Talos version, and finds missing ones. @module */
 
 import type { Message } from "@bufbuild/protobuf";
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
@@ -29,4 +29,17 @@ function readEntry(bytes: Uint8Array): [flag: string, { values: string[] }] {
   const [reader, texts] = [new BinaryReader(bytes), new Map<number, string>()];
   while (reader.pos < reader.len) texts.set(reader.tag()[0], reader.string());
   return [texts.get(1) ?? "", { values: [texts.get(2) ?? ""] }];
+}
+
+/** The flags that a command lacks. Talos adds its own values to some lists, so each item is looked for. */
+export function missingFlags(extraArgs: ExtraArgs, args: readonly string[]): string[] {
+  const itemsOf = (values: readonly string[]): string[] =>
+    values.flatMap((value) => value.split(",")).map((item) => item.trim()).filter(Boolean);
+  return Object.entries(extraArgs).flatMap(([flag, { values }]) => {
+    const prefix = `--${flag}=`;
+    const rendered = itemsOf(
+      args.flatMap((arg) => arg.startsWith(prefix) ? arg.slice(prefix.length) : []),
+    );
+    return itemsOf(values).every((item) => rendered.includes(item)) ? [] : flag;
+  });
 }

@@ -327,17 +327,14 @@ export class Components {
   /** The resources that the Talos API serves. */
   readComponents(): MachineComponents {
     const boot = this.#boot;
+    const missingSettings = [this.#flags.etcd].filter((flag) => this.restartsEtcdFor(flag));
     return {
       nodename: this.#node,
       registersNode: true,
       kubelet: this.#kubeletService,
       isEtcdHealthy: this.isEtcdHealthy,
-      ...this.hasEtcdControllers && this.#isControlPlane && {
-        etcdProcess: {
-          startedMs: this.runsEtcd ? boot?.etcdHealthyMs : undefined,
-          missingSettings: this.restartsEtcdFor(this.#flags.etcd) ? [this.#flags.etcd] : [],
-        },
-      },
+      ...this.hasEtcdControllers && this.#isControlPlane &&
+        { etcdProcess: { startedMs: boot?.etcdHealthyMs, missingSettings } },
       kubeletSpec: boot &&
         { createdMs: boot.startedMs, updatedMs: boot.kubelet.specMs, unrendered: [] },
       staticPods: [...boot?.manifests ?? []].map(([name, manifest]) => (
