@@ -25,8 +25,7 @@ const SETUP = String
   systemctl daemon-reload
   cd /opt; echo a >deb/etc/demo; echo /etc/demo >deb/DEBIAN/conffiles
   printf 'Package: demo\nVersion: 1\nArchitecture: all\nMaintainer: a\nDescription: a\n' >deb/DEBIAN/control
-  dpkg-deb -b deb demo.deb; dpkg -i demo.deb
-  git init -q -b main origin; cd origin; touch f; git add f; git -c user.name=a -c user.email=a@example.org commit -qm a`;
+  dpkg-deb -b deb demo.deb; dpkg -i demo.deb`;
 
 /** Returns a script that prints facts, given the command for each word. */
 function factsOf(commands: Readonly<Record<string, string>>): string {
@@ -94,13 +93,9 @@ const SAMPLES: Readonly<Record<string, Sample>> = {
     }),
     disturbances: ["ufw allow 80/tcp", "ufw delete allow 22/tcp"],
   },
-  git: {
-    tasks: [task("git.cloned", { repo: "/opt/origin", path: "/srv/clone" })],
-    paths: "/srv/clone",
-  },
 };
 
-const IN_A_FOLDER = ["archive", "block", "directory", "file", "line", "repo", "url"];
+const IN_A_FOLDER = ["archive", "block", "directory", "file", "git", "line", "repo", "url"];
 /** These leave no result of their own, or run programs whose effects a dry run cannot list. */
 const WITHOUT_RESULT = ["agent", "ansible", "cmd", "exec", "host", "http", "noop"];
 

@@ -22,6 +22,8 @@ module.exit_json(leaks=module.params[WORD].encode() in seen or not module.no_log
 
 const TASKS = `
 - {name: edit, module: ansible.builtin.lineinfile, params: {path: "\${ input.file }", line: Grüße}}
+- {module: ansible.builtin.lineinfile, params: {path: "\${ input.file }.old", line: "vault:a/b#c"}}
+- {module: ansible.builtin.lineinfile, params: {path: "\${ input.file }.new", line: "vault:a/b#c", create: true}}
 - {name: spy, module: my.tools.old, register: spy, params: {word: "vault:a/b#c"}}
 - {module: core.debug.print, params: {spy: "\${ register.spy.leaks } \${ register.spy.root }"}}
 - module: core.debug.print
@@ -45,6 +47,7 @@ Deno.test("Ansible's modules check, apply and fail like core modules (needs ansi
   using folder = openFolder();
   writeFiles(folder.at("."), {
     "file": "one\n",
+    "file.old": "",
     "secrets": "a/b: {c: marked-4711}",
     "part/destiny.yml":
       "name: part\nansible_collections: [my.tools]\ninput: {file: {type: string}}",
@@ -54,7 +57,7 @@ Deno.test("Ansible's modules check, apply and fail like core modules (needs ansi
     "ansible_collections/my/tools/plugins/modules/spy.py": SPY,
     "ansible_collections/my/tools/plugins/module_utils/names.py": "WORD = 'word'",
   });
-  Deno.chmodSync(folder.at("file"), 0o644);
+  await folder.sh("chmod 644 file file.old");
   const apply = async (expected: number, ...flags: string[]) => {
     const { code, stdout, stderr } = await runProgram(
       [
@@ -80,10 +83,14 @@ Deno.test("Ansible's modules check, apply and fail like core modules (needs ansi
   });
   strictEqual(linted.code, 1, linted.stderr);
   match(linted.stdout, /error ansible_action_plugin: Module "ansible.builtin.copy"/);
-  match(await apply(3, "--check"), /\+Grüße\ncannot tell +spy\n.*does not support check mode/);
+  match(
+    await apply(3, "--check"),
+    /\+Grüße\n[^]*file\.old" has a secret[^]*cannot tell +spy\n.*does not support check mode/,
+  );
   strictEqual(Deno.readTextFileSync(folder.at("file")), "one\n");
   const said = await apply(1, "--tags=all,faults");
   strictEqual(Deno.readTextFileSync(folder.at("file")), "one\nGrüße\n");
+  strictEqual(await folder.sh("stat -c %a file file.old file.new"), "644\n600\n600");
   match(
     said,
     /needs an action plug-in[^]*no Python module "nothing"[^]*follow[^]*boom[^]*^changed +ansible.builtin.command\n[^]*non-zero[^]*^timed out +slow[^]*^ok +after/m,

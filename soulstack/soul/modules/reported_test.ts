@@ -6,6 +6,7 @@ import { dirname, resolve } from "node:path";
 import type { JsonObject } from "@bufbuild/protobuf";
 import { caseCount } from "../../../lib/base/testing_seed.ts";
 import { hashOf } from "../host/disk.ts";
+import { findProgram } from "../host/programs.ts";
 import { openFolder, task } from "../testing.ts";
 import { checkReported } from "../testing_reported.ts";
 
@@ -41,6 +42,7 @@ const SAMPLES: Readonly<Record<string, (path: string, url: string) => Variants>>
       purge,
       ...OWNER,
     }]),
+  git: (path) => [["git.cloned", { path, repo: resolve(path, "../../in") }]],
   line: (
     path,
   ) => [["line.present", { path, line: "a", create: true, ...OWNER }], ["line.absent", {
@@ -70,7 +72,9 @@ const SAMPLES: Readonly<Record<string, (path: string, url: string) => Variants>>
 };
 
 for (const [module, variantsOf] of Object.entries(SAMPLES)) {
-  Deno.test(`core.${module} changes only what its dry run reports`, async () => {
+  Deno.test(`core.${module} changes only what its dry run reports`, {
+    ignore: module === "git" && !findProgram("git"),
+  }, async () => {
     using host = openFolder("apt");
     await using server = Deno.serve(
       { hostname: "127.0.0.1", port: 0, onListen() {} },
@@ -80,6 +84,11 @@ for (const [module, variantsOf] of Object.entries(SAMPLES)) {
       `mkdir -p out/bin in/bin in/data; touch in/bin/run in/data/users; tar cf v1 -C in .
       echo 2 >in/bin/run; tar cf v2 -C in bin`,
     );
+    if (module === "git") {
+      await host.sh(
+        "cd in; git init -q -b main; git add .; git -c user.name=a -c user.email=a@example.org commit -qm a",
+      );
+    }
     const tasks = variantsOf(host.at("out/f"), `http://127.0.0.1:${server.addr.port}/`)
       .map(([state, params]) => task(state, params));
     await checkReported(host, { tasks, paths: host.at("out") }, caseCount(8, 60));
