@@ -20,7 +20,7 @@ const JOB = { name: "job", schedule: "@daily", command: "true" };
 
 const SETUP = String
   .raw`mkdir -p /srv/m /etc/cron.d /etc/sysctl.d /opt/deb/DEBIAN /opt/deb/etc; touch /etc/fstab
-  useradd -m app; groupadd staff2
+  useradd -m -d /srv/app app; groupadd staff2
   printf '[Service]\nExecStart=/bin/sleep 999\n[Install]\nWantedBy=multi-user.target\n' >/etc/systemd/system/idle.service
   systemctl daemon-reload
   cd /opt; echo a >deb/etc/demo; echo /etc/demo >deb/DEBIAN/conffiles
@@ -57,7 +57,7 @@ const SAMPLES: Readonly<Record<string, Sample>> = {
     tasks: [
       task("user.present", { name: "app", shell: "/bin/sh", comment: "App", groups: ["staff2"] }),
     ],
-    paths: "/home/app",
+    paths: "/srv/app",
     facts: factsOf({
       shell: "getent passwd app | cut -d: -f7",
       comment: "getent passwd app | cut -d: -f5",

@@ -58,6 +58,11 @@ export function failureOf(error: unknown): Result {
   return { status: "failed", faults: findingsOf(error) };
 }
 
+/** Returns the result of a task whose host did not answer. */
+export function lostResult(place: SourcePosition, reason = "the agent did not answer"): Result {
+  return failureOf(sourceError(place, "no_answer", `The task has no result: ${reason}`));
+}
+
 /** Returns the result of one attempt, and whether a retry could help. */
 export function evaluateResult(
   event: TaskEvent,

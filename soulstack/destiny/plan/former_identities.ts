@@ -8,20 +8,19 @@
  * @module
  */
 
-import { memoize } from "../memoize.ts";
-import { idOf, type JournalEntry } from "./journal_entry.ts";
+import { idOf, type JournalEntry, type OpenEntries } from "./journal_entry.ts";
 import { Subjects } from "./subjects.ts";
 import type { View } from "./view.ts";
 
 const HASH = /\b[\da-f]{10}\b/g;
 
-export function createEntryMigration(
-  view: View,
-): (owner: string, entry: JournalEntry) => JournalEntry {
+export function migrateEntries(view: View, journal: OpenEntries): OpenEntries {
+  // Without secrets nothing was masked.
+  if (view.plan.secrets.texts.size === 0) return journal;
   const [former, present] = [new Subjects(view, true), new Subjects(view)];
-  const hashesOn = memoize(1, (owner) => {
+  const migrateAll = (owner: string, entries: readonly JournalEntry[]): JournalEntry[] => {
     const hashes = new Map<string, string>();
-    for (const leaf of view.plan.leaves) {
+    for (const leaf of entries.length > 0 ? view.plan.leaves : []) {
       for (const [label, old] of former.of(leaf, owner)) {
         const now = present.of(leaf, owner).get(label) ?? old;
         for (const key of ["generic", "base", "hash"] as const) {
@@ -29,13 +28,11 @@ export function createEntryMigration(
         }
       }
     }
-    return hashes;
-  });
-  return (owner, entry) => {
-    // Only a masked subject or trigger has another hash now.
-    if (view.plan.secrets.texts.size === 0) return entry;
-    const [text, hashes] = [JSON.stringify(entry), hashesOn(owner)];
-    const migrated = text.replace(HASH, (hash) => hashes.get(hash) ?? hash);
-    return migrated === text ? entry : { ...JSON.parse(migrated), id: idOf(entry) };
+    return entries.map((entry) => {
+      const text = JSON.stringify(entry);
+      const migrated = text.replace(HASH, (hash) => hashes.get(hash) ?? hash);
+      return migrated === text ? entry : { ...JSON.parse(migrated), id: idOf(entry) };
+    });
   };
+  return new Map([...journal].map(([owner, entries]) => [owner, migrateAll(owner, entries)]));
 }

@@ -12,11 +12,10 @@ import {
   type TaskEvent,
   TaskStatus,
 } from "../../../proto/gen/soul/keeper_pb.ts";
-import { sourceError } from "../finding.ts";
 import type { Contract } from "../input/field.ts";
 import { isNotBegun } from "../modules/ansible_role.ts";
 import { restartsAgent } from "../modules/restart_states.ts";
-import { evaluateResult, failureOf, type SentTask } from "./evaluate_result.ts";
+import { evaluateResult, failureOf, lostResult, type SentTask } from "./evaluate_result.ts";
 import type { TaskEnd } from "./execution.ts";
 import type { Journal } from "./journal.ts";
 import { idOf, marksHost } from "./journal_entry.ts";
@@ -210,7 +209,7 @@ export class HostProgress {
     const open = this.#out.filter((job) => job.result === undefined && this.#ahead.at(-1) !== job);
     if (loss !== undefined || open.length > 0) this.#context.lost.add(this.#target);
     for (const job of wasSent ? open : []) job.isInDoubt = job.hasRun = true;
-    for (const job of open) this.#settle(job, lost(job, loss));
+    for (const job of open) this.#settle(job, lostResult(job.entry.task.node.place, loss));
     this.#out = [];
   }
 
@@ -341,7 +340,7 @@ export class HostProgress {
     const { entry, turn } = job;
     const [view, { sid }] = [this.#view, this];
     if (this.#isLost(job)) {
-      return this.#isRescuing ? SKIPPED : lost(job, undefined);
+      return this.#isRescuing ? SKIPPED : lostResult(entry.task.node.place);
     }
     if (this.#isStopped(entry)) {
       // A host that the task does not select has missed nothing.
@@ -396,10 +395,4 @@ export class HostProgress {
     );
     return applied?.destiny?.output ?? ("output" in what ? what.output : new Map());
   }
-}
-
-function lost({ entry }: Job, reason = "the agent did not answer"): Result {
-  return failureOf(
-    sourceError(entry.task.node.place, "no_answer", `The task has no result: ${reason}`),
-  );
 }

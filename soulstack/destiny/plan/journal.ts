@@ -14,7 +14,7 @@ import { Findings, sourceError } from "../finding.ts";
 import { withEarlierChanges } from "./earlier_changes.ts";
 import { matchEntry } from "./entry_matching.ts";
 import type { Effect, Execution, TaskEnd } from "./execution.ts";
-import { createEntryMigration } from "./former_identities.ts";
+import { migrateEntries } from "./former_identities.ts";
 import { HostRepair } from "./host_repair.ts";
 import {
   findSelectorFault,
@@ -64,7 +64,7 @@ export class Journal {
 
   /** @throws SourceError if an entry that the operator closes does not exist. */
   constructor(view: View, spec: RunSpec) {
-    const { journal = new Map<string, JournalEntry[]>(), closes = [], tags, batches } = spec;
+    const { journal = new Map(), closes = [], tags, batches } = spec;
     const { leaves, groups } = view.plan;
     this.rolling = new Set(batches ? leaves : groups.flatMap(({ pacer }) => pacer?.leaves ?? []));
     [this.#view, this.#tasks] = [view, new TrackedTasks(view, spec)];
@@ -78,10 +78,9 @@ export class Journal {
     const [selectors, fault] = [parseSelectors(closes), findSelectorFault(closes, journal)];
     if (fault) throw sourceError(placeOfUnit(view.plan.what), "journal_entry_unknown", fault);
     const owners = new Set([KEEPER, WHOLE_RUN, ...view.plan.sids]);
-    const migrate = createEntryMigration(view);
-    for (const [owner, entries] of journal) {
+    for (const [owner, entries] of migrateEntries(view, journal)) {
       this.#touched.add(owner);
-      for (const entry of entries.map((stored) => migrate(owner, stored))) {
+      for (const entry of entries) {
         if (selectorsOf(owner, entry).some((each) => selectors.has(each))) {
           append(this.closed, owner, entry);
         } else if (!owners.has(owner) || !this.#inherit(owner, entry)) {
