@@ -180,9 +180,9 @@ async function generateConfigs(
   { disk, image, version }: Installation,
 ): Promise<string[]> {
   const { name, kubernetesVersion = "1.34.1", patches = [], configure } = options;
-  // The service account key of this contract is ECDSA, which is fast to generate.
+  const contract = parseContract(options.contract ?? version);
   const bundle = options.bundle ??
-    await generateBundle({ contract: parseContract("v1.6"), nowMs: Date.now() });
+    await generateBundle({ contract, serviceAccountKeyType: "ecdsa-p256", nowMs: Date.now() });
   const configs: string[] = [];
   for (const node of nodes) {
     const base = generateConfig({
@@ -190,7 +190,7 @@ async function generateConfigs(
       clusterName: name,
       endpoint: node.endpoint,
       kubernetesVersion,
-      contract: parseContract(options.contract ?? version),
+      contract,
       machineType: node.machineType,
       options: { installDisk: disk, installImage: image },
     });

@@ -5,7 +5,7 @@
 import { Command, InvalidArgumentError, Option } from "commander";
 import { DISTRIBUTION_IDS } from "../../lib/lang/distribution.ts";
 import { collect } from "../repeated_option.ts";
-import { ALT_VERSIONS, TALOS_VERSIONS } from "./config.ts";
+import { ALT_VERSIONS, DEFAULT_TALOS, TALOS_VERSIONS } from "./config.ts";
 import type { LabOptions } from "./run.ts";
 
 /**
@@ -17,8 +17,10 @@ export function labCommand(): Command {
     .description("run a server with emulated machines and a one-machine cluster")
     .option("--machines <count>", "number of emulated machines", wholeNumber(0), 3)
     .addOption(
-      new Option("--talos <version>", "Talos version of the machines and the cluster")
-        .choices(TALOS_VERSIONS).default(TALOS_VERSIONS[0]),
+      new Option(
+        "--talos <version>",
+        `Talos version of the machines and the cluster; by default that of the cluster in a kept state, or ${DEFAULT_TALOS}`,
+      ).choices(TALOS_VERSIONS),
     )
     .addOption(
       new Option("--distribution <name>", "with alt, emulate ALT Orchestra 11.0 and 11.1")
@@ -90,12 +92,15 @@ export function labCommand(): Command {
 }
 
 /** ALT Orchestra starts with its oldest release. */
-function versionOf({ distribution, talos, standalone }: LabOptions, command: Command): string {
+function versionOf(
+  { distribution, talos, standalone }: LabOptions,
+  command: Command,
+): string | undefined {
   if (distribution !== "alt") return talos;
-  if (standalone || command.getOptionValueSource("talos") !== "default") {
+  if (standalone || talos !== undefined) {
     command.error("error: --distribution alt cannot be used with --talos or --standalone");
   }
-  return Object.keys(ALT_VERSIONS)[0] ?? talos;
+  return Object.keys(ALT_VERSIONS)[0];
 }
 
 function hostPort(text: string): string {

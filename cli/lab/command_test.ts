@@ -46,7 +46,7 @@ Deno.test("docs/examples/cluster.yaml defines a cluster on the lab's first machi
     drafts.map(({ metadata }) => metadata.id),
     ["lab", "lab-control-planes", hardwareOf("lab", 1).uuid],
   );
-  assert.equal(parse(example.split("---")[0] ?? "").spec.talosversion, "1.12.11");
+  assert.equal(parse(example.split("---")[0] ?? "").spec.talosversion, "1.15.0");
 });
 
 Deno.test("docs/examples/workers.yaml adds the other machines to that cluster", async () => {

@@ -22,10 +22,10 @@ import { describeLogin, describeUi } from "../welcome.ts";
 import { readDocuments } from "../../resources/text/document.ts";
 import {
   DEFAULT_API_BIND,
+  DEFAULT_TALOS,
   KUBERNETES_VERSIONS,
   type LabSetup,
   prepareLab,
-  TALOS_VERSIONS,
 } from "./config.ts";
 import { chooseKubernetes } from "./kubernetes.ts";
 import { type ListNodes, untilNodeIsReady } from "./ready_nodes.ts";
@@ -38,6 +38,8 @@ import {
   isRunning,
   type LabStatus,
 } from "./status.ts";
+import { findResources } from "../../lib/cosi/typed.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
 import { describeStandalone, startLabStandalone } from "./standalone.ts";
 import { watchLab } from "./watch.ts";
 
@@ -51,7 +53,7 @@ const STOP_WITHIN_MS = 5_000;
 export interface LabOptions {
   readonly machines: number;
   /** The version of Talos without a `v`. */
-  readonly talos: string;
+  readonly talos?: string | undefined;
   readonly distribution: DistributionId;
   /** How many times faster than real machines the emulated machines run. */
   readonly speed: number;
@@ -81,6 +83,8 @@ export interface LabOptions {
 interface Lab {
   readonly state: State;
   readonly endpoint: string;
+  /** The Talos version of its machines. */
+  readonly talos: string;
   /** The login instructions for a lab with authentication. */
   readonly loginInstructions: string;
   /** The server's own CA certificate; exists only with TLS. */
@@ -122,7 +126,11 @@ export async function runLab(options: LabOptions): Promise<number> {
   }
   if (options.standalone) {
     const { directory } = place;
-    const cluster = await startLabStandalone(options, { directory, programs, log }, cleanup);
+    const cluster = await startLabStandalone({ ...options, talos: lab.talos }, {
+      directory,
+      programs,
+      log,
+    }, cleanup);
     const isDefault = options.auth || lab.endpoint === `http://${DEFAULT_API_BIND}`;
     screen.print(describeStandalone(cluster, ctlCommandLine(), [
       ...isDefault ? [] : ["--endpoint", lab.endpoint],
@@ -193,9 +201,10 @@ async function startLab(
     ? server.state
     : createRemoteState(cleanup.adopt(await connectTo(endpoint), (channel) => channel.close()));
   const memory = place.isThrowAway ? undefined : await readSavedDisks(place.directory);
+  const talos = options.talos ?? await findKeptTalos(state) ?? DEFAULT_TALOS;
   const fleet = await startFleetThread({
     count: options.machines,
-    talosVersion: `v${options.talos}`,
+    talosVersion: `v${talos}`,
     pace: paceAt(options.speed),
     kernelArgs: await kernelArgs(state),
     bindAddress: "127.0.0.1",
@@ -208,7 +217,7 @@ async function startLab(
     cleanup.defer(() => kept.stop());
   }
   if (options.cluster) {
-    const text = example.replace(TALOS_VERSIONS[0], options.talos).replace(
+    const text = example.replace(DEFAULT_TALOS, talos).replace(
       KUBERNETES_VERSIONS[0],
       (version: string) => real?.site?.versions[0] ?? version,
     );
@@ -219,12 +228,20 @@ async function startLab(
   return {
     state,
     endpoint,
+    talos,
     loginInstructions: describeLogin(server, ctlCommandLine()),
     caFile: join(place.directory, "api", "ca.pem"),
     uiUrl: server.uiUrl,
     listNodes: (signal) => server.listNodes(CLUSTER, signal),
     failed: server.failed,
   };
+}
+
+/** The Talos version in a kept state. Machines cannot join a cluster that is older than they are. */
+async function findKeptTalos(state: State): Promise<string | undefined> {
+  const clusters = await findResources(state, Cluster);
+  const kept = clusters.find(({ metadata }) => metadata.id === CLUSTER) ?? clusters[0];
+  return kept?.spec.talosVersion;
 }
 
 /** Reads the kernel arguments that machines need to join the server. */

@@ -6,7 +6,7 @@ metadata:
   id: lab
 spec:
   kubernetesversion: 1.34.1
-  talosversion: 1.12.11
+  talosversion: 1.15.0
 ---
 # Every cluster has one set of control planes; sets of workers are as many as are wanted.
 metadata:

@@ -204,7 +204,7 @@ async function givesUpMachines(omnictl: Omnictl): Promise<void> {
 async function managesASite(binary: string, home: string): Promise<void> {
   const state = await Deno.makeTempDir({ dir: home });
   await Deno.copyFile(DICTIONARY_PATH, `${state}/config.1.zdict`);
-  await using lab = await startLab(["--no-cluster", "--state", state]);
+  await using lab = await startLab(["--talos=1.12.11", "--no-cluster", "--state", state]);
   const omnictl = clientOf(binary, lab, home);
   await lab.waitFor("3 machines have joined", 120_000);
   await succeed(omnictl, ["apply", "-f", `${CLIENT}storage.yaml`]);
@@ -316,7 +316,7 @@ Deno.test({
           fn: () => managesASite(binary, home),
         });
       }
-      await using lab = await startLab([]);
+      await using lab = await startLab(["--talos=1.12.11"]);
       const omnictl = clientOf(binary, lab, home);
       await test.step("get -w shows a cluster", () => watches(binary, lab, home));
       await lab.waitFor('cluster "lab" is running', 120_000);

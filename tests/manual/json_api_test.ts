@@ -82,9 +82,9 @@ Deno.test({
         .finally(() => Deno.remove(cwd, { recursive: true }));
       match(output, /^lab\ntrue\ntalos-\S+\n/);
       match(output, /^\+ +vm.swappiness[^]*^created\n[^]*^deleted\ncreated\n/m);
-      match(output, /reboot[^]*1\.13\.9[^]*^kind: Config$/im);
+      match(output, /reboot[^]*1\.35\.0[^]*^kind: Config$/im);
       await rejects(batuta.get("configpatches", "swap"), { code: "notFound" });
-      equal((await batuta.get("clusters", "lab")).spec.talosVersion, "1.12.11");
+      equal((await batuta.get("clusters", "lab")).spec.kubernetesVersion, "1.34.1");
       await within(120_000, "a backup", async () => (await batuta.list("etcdbackups")).length > 0);
     });
 
@@ -93,7 +93,7 @@ Deno.test({
         await batuta.patch("clusters", "lab", { metadata: { labels: { owner: null } } });
         match(
           await runWithClient(runtime, examplesIn("js"), env),
-          /^lab runs Talos 1.12.11\nthe doctor has \d+ findings\n$/,
+          /^lab runs Talos 1.15.0\nthe doctor has \d+ findings\n$/,
         );
         equal((await batuta.get("clusters", "lab")).metadata.labels.owner, "platform");
       });

@@ -21,7 +21,7 @@ const TALOSCTL = "talosctl --talosconfig clusterconfig/talosconfig";
 /** Gives the nodes their owner's patch files, and returns their addresses, the control plane first. */
 async function startCluster(shell: Shell, address: string): Promise<string[]> {
   const options = `--machines 1 --api-bind ${address} --no-download --no-kubernetes`;
-  const lab = shell.start(`batuta lab --standalone --no-cluster ${options}`);
+  const lab = shell.start(`batuta lab --talos 1.12.11 --standalone --no-cluster ${options}`);
   const [, list = "", talosconfig] = await lab.expect(/runs on (.*);[^]*--talosconfig (\S+) /);
   await lab.expect(/machines have joined/);
   const nodes = list.split(", ");
