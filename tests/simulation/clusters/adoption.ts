@@ -33,6 +33,7 @@ import {
   createSet,
   LAYOUT,
   startCluster,
+  talosOfSeed,
 } from "../world/cluster.ts";
 import { parseConfig } from "../world/configs.ts";
 import { MINUTE_MS, type RolloutSite } from "../world/site.ts";
@@ -47,7 +48,8 @@ const READS =
 /** Runs one seed. */
 export async function simulateAdoption(seed: number): Promise<SimulationResult> {
   const size = { controlPlanes: seed % 2 === 0 ? 1 : 3, workers: seed % 3 };
-  await using site = await startCluster({ seed, ...size });
+  const talos = talosOfSeed(Math.floor(seed / 2));
+  await using site = await startCluster({ seed, talos, ...size });
   const { world, user, world: { chance, machines } } = site;
   const story = chance.pick(["abort", "abort", "unlock", "detach"]);
   world.record(`story: ${story}`);
@@ -55,7 +57,7 @@ export async function simulateAdoption(seed: number): Promise<SimulationResult> 
   site.lateShare = 0.2;
   world.lossRate = chance.pick([0, 0.03, 0.15]);
   forbidChanges(site);
-  if (story !== "detach") await importCluster(site);
+  if (story !== "detach") await importCluster(site, talos);
   const before = machines.map(({ boots, config, member }) => ({ boots, config, member }));
   if (story === "unlock") await unlock(site);
   if (story !== "abort") await user.edit(Cluster, CLUSTER, {}, { [LOCKED]: "", [DETACH]: "" });
@@ -98,7 +100,7 @@ function forbidChanges(site: RolloutSite): void {
 }
 
 /** A new server meets machines whose configuration differs from its own in a boot-time setting. */
-async function importCluster(site: RolloutSite): Promise<void> {
+async function importCluster(site: RolloutSite, talos: string): Promise<void> {
   const { world, user, world: { chance } } = site;
   for (const machine of world.machines) {
     const text = machine.config?.text.replace(/^machine:\n( +)/m, '$&udev: {rules: ["1"]}\n$1');
@@ -107,8 +109,8 @@ async function importCluster(site: RolloutSite): Promise<void> {
   }
   await world.restore([]);
   site.extraControllers = [BOOTSTRAP];
-  await configureServer(site, { [LAYOUT.talos]: [LAYOUT.kubernetes] });
-  await createCluster(site, CLUSTER, LAYOUT, {
+  await configureServer(site, { [talos]: [LAYOUT.kubernetes] });
+  await createCluster(site, CLUSTER, { ...LAYOUT, talos }, {
     annotations: {
       [LOCKED]: "",
       [IMPORTING]: "",

@@ -12,7 +12,7 @@ import { peekResource } from "../../../lib/cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import type { SimulationResult } from "../simulation.ts";
-import { startCluster } from "../world/cluster.ts";
+import { startCluster, talosOfSeed } from "../world/cluster.ts";
 import type { Machine } from "../world/machine.ts";
 import { MINUTE_MS } from "../world/site.ts";
 import type { World } from "../world/world.ts";
@@ -23,7 +23,12 @@ const REST_MS = 60 * MINUTE_MS;
 
 /** Runs one seed, with this many rounds of faults. */
 export async function simulateDepartures(seed: number, steps = 30): Promise<SimulationResult> {
-  await using site = await startCluster({ seed, controlPlanes: 4, workers: 1 });
+  await using site = await startCluster({
+    seed,
+    talos: talosOfSeed(seed),
+    controlPlanes: 4,
+    workers: 1,
+  });
   const { world, user, world: { chance, machines } } = site;
   const oracle = new MembershipOracle(site);
   world.machine("cp-2").keepsKey = true;

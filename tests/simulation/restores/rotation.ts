@@ -27,9 +27,10 @@ import { endpointOf } from "../evidence_ports.ts";
 import { machineCalls } from "../server/network.ts";
 import type { SimulationResult } from "../simulation.ts";
 import { plugIn, startCluster } from "../world/cluster.ts";
-import { FIRST_VERSION, type Machine } from "../world/machine.ts";
+import type { Machine } from "../world/machine.ts";
 import { MINUTE_MS, type RolloutSite } from "../world/site.ts";
 import { acceptsClient, type Trust } from "../world/trust.ts";
+import { FIRST_VERSION, NEWEST_TALOS } from "../world/versions.ts";
 import { CLUSTER, type World } from "../world/world.ts";
 
 const REST_MS = 60 * MINUTE_MS;
@@ -37,7 +38,7 @@ const UNTRUSTED = new CodedError("unauthenticated", "certificate signed by unkno
 
 /** Runs one seed, with faults for this many steps. */
 export async function simulateRotation(seed: number, steps = 150): Promise<SimulationResult> {
-  const talos = seed % 2 === 0 ? FIRST_VERSION : "1.14.0";
+  const talos = [FIRST_VERSION, "1.14.0", NEWEST_TALOS][seed % 3] ?? FIRST_VERSION;
   await using site = await startCluster({ seed, talos, controlPlanes: 2, workers: 1 });
   const { world, user, world: { chance, machines } } = site;
   const [apis, issuers] = [new TalosApis(world), new Set<string>()];

@@ -21,13 +21,14 @@ import { ClusterMachineConfigStatus } from "../../../resources/config/machine_co
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
-import { FIRST_VERSION, type Machine } from "../world/machine.ts";
+import type { Machine } from "../world/machine.ts";
 import { CLUSTER, setOf, STEP_MS } from "../world/world.ts";
 import { isDown, limitBadFlags, limitUnavailable, requireTurns } from "./availability.ts";
 import { itemAt } from "./cell.ts";
 import { approveWaits } from "../world/approvals.ts";
 import { startCluster } from "../world/cluster.ts";
 import { MINUTE_MS, type RolloutSite } from "../world/site.ts";
+import { FIRST_CONTRACT, releasesOfSeed, type TalosReleases } from "../world/versions.ts";
 
 /** The worker set of a run. Without an option, it has a `maxParallelism` of 1 or 2. */
 export interface WorkerOptions {
@@ -49,7 +50,7 @@ const APPROVAL_MS = 5 * MINUTE_MS;
 /** A machine that is down is unlocked after this time, before the rollout would skip it. */
 const LOCKED_AND_DOWN_MS = MINUTE_MS;
 
-/** The components that Talos restarts for a new flag. etcd gets its flags only with a reboot. */
+/** The components that Talos restarts for a new flag. Up to Talos 1.14, etcd is not among them. */
 const RESTARTED = ["kubelet", ...CONTROL_PLANE_PODS] as const;
 
 /** Pulls or plugs in the network cable. */
@@ -61,9 +62,11 @@ export function setUnplugged(machine: Machine, isUnplugged: boolean): void {
 export async function startLife(
   seed: number,
   { workers = 3, hasCanary = false, hasWaves = false }: WorkerOptions = {},
+  releases: TalosReleases = releasesOfSeed(seed),
 ): Promise<Life> {
   const hasBudget = seed % 3 === 0;
-  const site = await startCluster({ seed, workers, talos: FIRST_VERSION });
+  const [talos] = releases.good;
+  const site = await startCluster({ seed, workers, talos, contract: FIRST_CONTRACT });
   const { user, world: { chance, machines } } = site;
   const parallelism = hasWaves || hasCanary ? 1 : 1 + chance.below(2);
   site.stepMs = STEP_MS;

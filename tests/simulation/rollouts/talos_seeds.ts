@@ -13,9 +13,15 @@
 
 import { TalosUpgradeStatusSpec_Phase as Phase } from "../../../proto/gen/omni/specs_pb.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
-import { FIRST_VERSION, type Machine } from "../world/machine.ts";
-import { GOOD_VERSIONS } from "../safety/versions.ts";
-import { CRASHING, REFUSED, UNHEALTHY } from "../world/versions.ts";
+import type { Machine } from "../world/machine.ts";
+import {
+  FIRST_VERSION,
+  OLDER_RELEASES,
+  REFUSED,
+  releasesOfSeed,
+  type TalosReleases,
+  UNHEALTHY,
+} from "../world/versions.ts";
 import { STEP_MS, type World } from "../world/world.ts";
 import type { SimulationResult } from "../simulation.ts";
 import { requireDrains } from "./availability.ts";
@@ -24,7 +30,9 @@ import { type Life, startLife } from "./life.ts";
 
 /** Runs one seed. */
 export async function simulateUpgrade(seed: number, steps = 300): Promise<SimulationResult> {
-  await using life = await startUpgrades(seed);
+  const releases = releasesOfSeed(seed);
+  const { good, crashing, unhealthy, refused } = releases;
+  await using life = await startUpgrades(seed, releases);
   const { site, site: { world, calls, world: { chance } } } = life;
   let [crashRate, crashingRequests] = [0.08, 0];
   life.changeRate = chance.pick([0, 0.006]);
@@ -36,14 +44,8 @@ export async function simulateUpgrade(seed: number, steps = 300): Promise<Simula
   });
   for (let step = 0; step < steps; step++) {
     if (step === 10 || chance.happens(0.008)) {
-      const version = chance.pick([
-        ...GOOD_VERSIONS,
-        ...GOOD_VERSIONS,
-        CRASHING,
-        UNHEALTHY,
-        REFUSED,
-      ]);
-      if (version === CRASHING) crashingRequests++;
+      const version = chance.pick([...good, ...good, crashing, unhealthy, refused]);
+      if (version === crashing) crashingRequests++;
       await site.user.requestVersion("talosVersion", version);
     }
     await life.step();
@@ -53,9 +55,9 @@ export async function simulateUpgrade(seed: number, steps = 300): Promise<Simula
     }
   }
   crashRate = 0;
-  await restAt(life, chance.pick(GOOD_VERSIONS));
+  await restAt(life, chance.pick(good));
   for (const machine of world.machines) {
-    const attempts = calls.to(machine, "reboot").filter(({ version }) => version === CRASHING);
+    const attempts = calls.to(machine, "reboot").filter(({ version }) => version === crashing);
     if (attempts.length > crashingRequests) world.violate("retry", `${machine.id} was tried again`);
   }
   return site.resultOf(seed);
@@ -89,7 +91,7 @@ export async function simulateRebootsInUpgrade(seed = 6): Promise<SimulationResu
   site.onStep.push(() => site.expect("the upgrade does not fail", !hasFailed(world)));
   await user.reboot(first);
   await site.until("the reboot is sent", () => first.isGoingDown);
-  await user.setVersion("talosVersion", GOOD_VERSIONS[1]);
+  await user.setVersion("talosVersion", OLDER_RELEASES.good[1]);
   const listCordoned = (): Machine[] =>
     [...others].filter((each) => calls.to(each, "cordon").length > 0);
   for (let delayMs = 0; others.size > 0; delayMs += 2 * STEP_MS) {
@@ -99,12 +101,15 @@ export async function simulateRebootsInUpgrade(seed = 6): Promise<SimulationResu
     await site.pass(delayMs);
     await user.reboot(next);
   }
-  await restAt(life, GOOD_VERSIONS[1]);
+  await restAt(life, OLDER_RELEASES.good[1]);
   return site.resultOf(seed);
 }
 
-async function startUpgrades(seed: number): Promise<Life> {
-  const life = await startLife(seed);
+async function startUpgrades(
+  seed: number,
+  releases: TalosReleases = OLDER_RELEASES,
+): Promise<Life> {
+  const life = await startLife(seed, {}, releases);
   requireDrains(life.site, "install");
   return life;
 }

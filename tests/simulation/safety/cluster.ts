@@ -33,16 +33,16 @@ import { ProviderJoinConfig, SiderolinkAPIConfig } from "../../../resources/link
 import { AUTOSCALER_PREFIX } from "../../../resources/provider/autoscaling.ts";
 import { MachineRequest, MachineRequestSet } from "../../../resources/provider/machine_request.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
-import { CRASHING, REFUSED, UNHEALTHY } from "../world/versions.ts";
+import { FIRST_CONTRACT } from "../world/versions.ts";
 import { redactedText } from "../../../controllers/config/config_text.ts";
 import { DefaultJoinToken } from "../../../resources/link/join_token.ts";
 import { PROVIDER, provision } from "./provider.ts";
 import { Disks } from "../world/disks.ts";
-import { FIRST_VERSION, type Machine } from "../world/machine.ts";
+import type { Machine } from "../world/machine.ts";
 import { DEFAULT_POLICY, DEFAULT_SHARE } from "../world/profile.ts";
 import type { User } from "./user.ts";
 import type { Site } from "./site.ts";
-import { BAD_KUBERNETES, GOOD_KUBERNETES, GOOD_VERSIONS } from "./versions.ts";
+import { BAD_KUBERNETES, GOOD_KUBERNETES } from "./versions.ts";
 import type { ApplicationName } from "../../support/applications/manifests.ts";
 import { addWorkloads } from "../applications/deployment.ts";
 import { HookJobs, HOOKS } from "../world/hook_jobs.ts";
@@ -80,6 +80,7 @@ export async function createCluster(site: Site, extras: Extras = {}): Promise<vo
   if (profile.hasWindows) user.windowMs = startMs + 5 * 60_000;
   while (machines.length < profile.controlPlanes + profile.workers) {
     const machine = world.addMachine();
+    machine.version = machine.installed = profile.talos.good[0];
     machine.disks = new Disks(machine.id, ["Talos", "Ceph", "Ceph"]);
     machine.keepsKey = chance.happens(0.03);
   }
@@ -130,14 +131,16 @@ async function createResources(world: World, user: User, { hasHooks }: Extras): 
   const create = <T extends ResourceType>(type: T, content: Content<T>, id = CLUSTER, owner = "") =>
     createResource(world.state, type, id, content, owner);
   const inCluster = { [LABEL_CLUSTER]: CLUSTER };
-  for (const version of [...GOOD_VERSIONS, CRASHING, REFUSED, UNHEALTHY]) {
+  const { good, crashing, refused, unhealthy } = profile.talos;
+  for (const version of [...good, crashing, refused, unhealthy]) {
     await create(OfferedTalosVersion, {
       spec: { version, compatibleKubernetesVersions: [...GOOD_KUBERNETES, ...BAD_KUBERNETES] },
     }, version);
   }
   await create(Cluster, {
-    spec: { talosVersion: FIRST_VERSION, kubernetesVersion: KUBERNETES },
+    spec: { talosVersion: good[0], kubernetesVersion: KUBERNETES },
     annotations: {
+      [SETTINGS.contract.key]: FIRST_CONTRACT,
       [SETTINGS.maxUnavailable.key]: String(profile.budget),
       [SETTINGS.healthChecks.key]: "longhorn",
       [SETTINGS.drain.key]: profile.isStrict ? "strict" : "basic",

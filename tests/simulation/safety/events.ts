@@ -3,11 +3,10 @@
 /** The random commands and faults of a run. @module */
 
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { CRASHING, REFUSED, UNHEALTHY } from "../world/versions.ts";
 import type { Machine } from "../world/machine.ts";
 import type { Site } from "./site.ts";
 import { ROLLOUTS } from "./holds.ts";
-import { BAD_KUBERNETES, GOOD_KUBERNETES, GOOD_VERSIONS } from "./versions.ts";
+import { BAD_KUBERNETES, GOOD_KUBERNETES } from "./versions.ts";
 import { CLUSTER, type World } from "../world/world.ts";
 import { hasEtcdControllers } from "../../../lab/versions.ts";
 
@@ -25,6 +24,7 @@ export async function startOperation(site: Site): Promise<void> {
     const program = chance.pick(["kubelet", "kubelet", "kube-apiserver", "kube-scheduler", "etcd"]);
     return user.patches.breakComponent(program, program === "etcd" || chance.happens(0.4));
   };
+  const { good, unhealthy, crashing, refused } = user.profile.talos;
   const mode = chance.pick(["plain", "plain", "plain", "now", "staged"] as const);
   const reboot = () => user.request(machine, Purpose.REBOOT, chance.happens(0.2));
   const changeEtcd = (): Promise<void> =>
@@ -37,8 +37,8 @@ export async function startOperation(site: Site): Promise<void> {
     () => user.patches.change(chance.pick(["sysctl", "sysctl", "kubelet", "kube-apiserver"])),
     breakComponent,
     breakComponent,
-    () => user.upgrade("talos", chance.pick(GOOD_VERSIONS), mode),
-    () => user.upgrade("talos", chance.pick([UNHEALTHY, UNHEALTHY, CRASHING, REFUSED]), mode),
+    () => user.upgrade("talos", chance.pick(good), mode),
+    () => user.upgrade("talos", chance.pick([unhealthy, unhealthy, crashing, refused]), mode),
     // A staged upgrade of Kubernetes also syncs manifests, which this world lacks.
     () =>
       user.upgrade(

@@ -13,7 +13,7 @@ import { ANNOTATION_REPLACE } from "../../../resources/labels.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { SecretRotation } from "../../../resources/rotation/rotation.ts";
 import { hasEnded, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
-import { UNHEALTHY } from "../world/versions.ts";
+import { hasFault } from "../world/versions.ts";
 import type { Machine } from "../world/machine.ts";
 import type { Site } from "./site.ts";
 import { setOf } from "../world/world.ts";
@@ -23,7 +23,7 @@ export function listUnreverted({ world, user }: Site): Machine[] {
   if (user.patches.hasMistake || user.talos.isBad) return [];
   return world.machines.filter((machine) =>
     !machine.isDead && user.isStaying(machine) && machine.components?.isHealthy === false &&
-    (machine.version === UNHEALTHY || machine.config?.text.includes("no-such-value"))
+    (hasFault(machine.version, "unhealthy") || machine.config?.text.includes("no-such-value"))
   );
 }
 

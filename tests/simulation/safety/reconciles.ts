@@ -17,11 +17,12 @@ import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_chec
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { createCluster, KUBERNETES } from "./cluster.ts";
-import { FIRST_VERSION, type Machine } from "../world/machine.ts";
+import type { Machine } from "../world/machine.ts";
 import { Site } from "./site.ts";
 import type { User } from "./user.ts";
 import { CLUSTER, JOB, labelsOf, type World } from "../world/world.ts";
 import { type Profile, SET_SIZE } from "../world/profile.ts";
+import { FIRST_VERSION } from "../world/versions.ts";
 
 interface Operation {
   start(site: Site, workers: readonly Machine[]): Promise<unknown>;

@@ -25,6 +25,7 @@ import { drawScenario } from "./scenarios.ts";
 import { ROW_EVENTS } from "./coverage.ts";
 import { deleteCluster, restoreEtcd } from "./last_operations.ts";
 import { failAtOnce, failLater } from "./rollbacks.ts";
+import { releasesOfSeed } from "../world/versions.ts";
 
 /** The default progress deadline, and the time in which the user sees the call and reacts. */
 const DEADLINE_MS = 30 * MINUTE_MS;
@@ -41,7 +42,7 @@ const SPARE_STEPS = 10_000;
 
 /** Runs one seed, with faults for this many steps. */
 export async function simulateSafety(seed: number, steps = 120): Promise<SimulationResult> {
-  await using site = new Site(seed);
+  await using site = new Site(seed, { talos: releasesOfSeed(seed) });
   site.stepsLeft = steps + SPARE_STEPS;
   const { world, world: { chance } } = site;
   const run = new Run(site);

@@ -20,7 +20,7 @@ import { CLUSTER, labelsOf, setOf, UNSEEN_MS, type World } from "../world/world.
 import { OutOfService } from "./out_of_service.ts";
 import type { Terminal } from "./commands.ts";
 import { type Hold, Holds, type ROLLOUTS } from "./holds.ts";
-import { GOOD_KUBERNETES, GOOD_VERSIONS, WantedVersion } from "./versions.ts";
+import { GOOD_KUBERNETES, WantedVersion } from "./versions.ts";
 import { Patches } from "./patches.ts";
 import type { Profile } from "../world/profile.ts";
 
@@ -75,7 +75,7 @@ export class User {
     this.holds = new Holds(terminal);
     this.profile = world.profile;
     const readSpec = () => peekResource(world.state, Cluster, CLUSTER)?.spec;
-    this.talos = new WantedVersion(GOOD_VERSIONS, () => readSpec()?.talosVersion);
+    this.talos = new WantedVersion(world.profile.talos.good, () => readSpec()?.talosVersion);
     this.kubernetes = new WantedVersion(GOOD_KUBERNETES, () => readSpec()?.kubernetesVersion);
   }
 

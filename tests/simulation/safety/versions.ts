@@ -3,11 +3,7 @@
 /** The versions of Talos and Kubernetes that the user has asked for. @module */
 
 import { isLowerVersion } from "../../../lib/lang/version.ts";
-import { FIRST_VERSION } from "../world/machine.ts";
 import { BAD_RELEASES } from "../world/versions.ts";
-
-/** The Talos versions that work. */
-export const GOOD_VERSIONS = [FIRST_VERSION, "1.12.12", "1.13.9"] as const;
 
 /** The Kubernetes versions that work. */
 export const GOOD_KUBERNETES = ["1.34.1", "1.34.2", "1.35.1"] as const;

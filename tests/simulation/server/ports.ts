@@ -11,7 +11,7 @@ import type { LogCalls } from "../../../talos/logs.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import type { UpgradeCallResult, UpgradeCalls } from "../../../talos/upgrade.ts";
 
-import { REFUSED } from "../world/versions.ts";
+import { hasFault } from "../world/versions.ts";
 import type { ReadBackPorts } from "../../../server/restore/read_back.ts";
 import {
   type InstallImageSource,
@@ -169,7 +169,7 @@ function talosPort(
       write(target, (machine, sentMs): UpgradeCallResult => {
         oracle.judge("install", machine, sentMs);
         const [schematic = "", version = ""] = image.replace(/.*\//, "").split(":v");
-        if (version === REFUSED) return { kind: "refused", words: "no space left" };
+        if (hasFault(version, "refused")) return { kind: "refused", words: "no space left" };
         machine.installed = version;
         machine.installedSchematic = schematic === PLAIN_SCHEMATIC ? "" : schematic;
         if (talosMinor(machine.version) >= 13) return { kind: "installed" };

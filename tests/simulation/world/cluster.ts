@@ -26,6 +26,8 @@ import { CLUSTER, labelsOf, STEP_MS, type World } from "./world.ts";
 import { MINUTE_MS, RolloutSite } from "./site.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import type { Member } from "./etcd.ts";
+import { NEWEST_TALOS } from "./versions.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
 
 /** The choices that a cluster is created with. The control planes are the first machines. */
 export interface Layout {
@@ -33,6 +35,8 @@ export interface Layout {
   readonly workers: number;
   readonly talos: string;
   readonly kubernetes: string;
+  /** By default that of `talos`. */
+  readonly contract?: string;
 }
 
 /** The options of a run. */
@@ -51,6 +55,11 @@ export const LAYOUT: Layout = {
   talos: "1.13.9",
   kubernetes: "1.34.1",
 };
+
+/** The Talos version of a seed's cluster: every other seed has the newest. */
+export function talosOfSeed(seed: number): string {
+  return seed % 2 === 0 ? NEWEST_TALOS : LAYOUT.talos;
+}
 
 /** The controller that starts etcd. Only a run that creates its own clusters needs it. */
 export const BOOTSTRAP = "cluster.ClusterBootstrapStatus";
@@ -142,7 +151,8 @@ async function createSnapshot(layout: Layout): Promise<Snapshot> {
 /** Writes the server's settings, and the user's resources for a cluster of all machines. */
 export async function createResources(site: RolloutSite, layout: Layout): Promise<void> {
   await configureServer(site, { [layout.talos]: [layout.kubernetes] });
-  await createCluster(site, CLUSTER, layout);
+  const annotations = layout.contract ? { [SETTINGS.contract.key]: layout.contract } : {};
+  await createCluster(site, CLUSTER, layout, { annotations });
   for (const isControlPlane of [true, false]) await createSet(site, CLUSTER, isControlPlane);
   for (const [at, machine] of site.world.machines.entries()) {
     await site.user.add(machine, at < layout.controlPlanes);

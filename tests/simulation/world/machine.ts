@@ -4,25 +4,23 @@
 
 import { admits } from "../../../lab/network/firewall.ts";
 import { hasEtcdControllers } from "../../../lab/versions.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
 import type { Chance } from "../chance.ts";
 import { type Etcd, etcdOf, type Member } from "./etcd.ts";
 import { Components, type Flags } from "../components.ts";
 
-import { BAD_RELEASES, CRASHING, UNHEALTHY } from "./versions.ts";
+import { BAD_RELEASES, FIRST_VERSION, hasFault } from "./versions.ts";
 import type { VirtualClock } from "../virtual_clock.ts";
 import { Disks, LAYOUTS } from "./disks.ts";
 import { type Config, needsReboot, VERBOSE_FLAG } from "./configs.ts";
 import { NO_DATA_DISK } from "./config_effects.ts";
-
-/** The Talos version with which the cluster starts. */
-export const FIRST_VERSION = "1.12.11";
 
 const ID_PREFIX = "00000000-0000-4000-8000-";
 const ID = new RegExp(`${ID_PREFIX}(\\d{12})`, "g");
 
 /** The version of the boot media from which a machine can install this version. */
 export function mediaFor(version: string): string {
-  return version.startsWith("1.13.") ? "1.13.9" : FIRST_VERSION;
+  return talosMinor(version) >= 13 ? "1.13.9" : FIRST_VERSION;
 }
 
 /** The UUIDs of the machines that a text mentions. */
@@ -335,7 +333,9 @@ export class Machine {
     if (this.config === undefined) return;
     this.wasUsed = true;
     // The boot loader falls back from a version that crashes.
-    this.version = this.installed = this.installed === CRASHING ? this.version : this.installed;
+    this.version = this.installed = hasFault(this.installed, "crashing")
+      ? this.version
+      : this.installed;
     this.schematic = this.installedSchematic;
     const hasControllers = hasEtcdControllers(this.version);
     // Talos 1.15 discards the data of an interrupted learner.
@@ -350,7 +350,7 @@ export class Machine {
     this.components.apply(flags, nowMs, this.config);
     this.components.startsPods = this.config.effects.podError === undefined;
     this.bootError = this.config.effects.bootError;
-    if (this.bootError === undefined) this.components.powerOn(this.version === UNHEALTHY);
+    if (this.bootError === undefined) this.components.powerOn(hasFault(this.version, "unhealthy"));
   }
 
   /** Lets the machine catch up with the clock. */

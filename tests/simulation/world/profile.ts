@@ -4,11 +4,13 @@
 
 import { RISKS } from "../../../server/config/risks_section.ts";
 import type { Chance } from "../chance.ts";
+import { OLDER_RELEASES, type TalosReleases } from "./versions.ts";
 
 /** The setup of one run. */
 export interface Profile {
   readonly controlPlanes: number;
   readonly workers: number;
+  readonly talos: TalosReleases;
   readonly budget: number;
   readonly isStrict: boolean;
   /** The sets take their machines from a class. */
@@ -46,6 +48,7 @@ export function drawProfile(chance: Chance, fixed: Partial<Profile>): Profile {
   return {
     controlPlanes: chance.happens(0.15) ? 1 : SET_SIZE,
     workers: SET_SIZE,
+    talos: OLDER_RELEASES,
     budget: chance.pick([1, 1, 1, 2]),
     isStrict: chance.happens(DEFAULT_SHARE),
     hasClass,
