@@ -68,6 +68,7 @@ async function checkLegacyPatches({ read }: Recording): Promise<void> {
     const isNew = contract === "v1.14";
     const operation = {
       op: "validate",
+      talosVersion: "v1.14.1",
       bundleFile: isNew ? "c114" : "c113",
       clusterName: "alpha",
       endpoint: "https://[fdae:41e4:649b:9303::1]:10000",

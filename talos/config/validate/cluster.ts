@@ -189,7 +189,7 @@ function checkDiscovery(checks: Checks, cluster: unknown): void {
     if (scheme === "" && !endpoint.startsWith("/")) {
       const problem = `parse ${quoteUrl(endpoint)}: invalid URI for request`;
       addError(checks, `cluster discovery service registry endpoint is invalid: ${problem}`, path);
-    } else if (urlPath !== "" && urlPath !== "/") {
+    } else if (urlPath.startsWith("/") && urlPath !== "/") {
       addError(checks, "cluster discovery service path should be empty", path);
     }
   }

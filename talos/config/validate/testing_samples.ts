@@ -45,6 +45,10 @@ export function configOf(documents: readonly string[]): string {
 
 const MAIN_SAMPLES: readonly (readonly string[])[] = [
   [mainOf(
+    "logging: {destinations: [{endpoint: 'udp://:1', format: json_lines}]}",
+    "id: a, secret: b, discovery: {enabled: true, registries: {service: {endpoint: 'a:3000'}}}",
+  )],
+  [mainOf(
     "install: {disk: /dev/sda, extraKernelArgs: [a]}, time: {servers: [/dev/ptp0]}, " +
       "nodeLabels: {a: b}, nodeAnnotations: {a: b}, nodeTaints: {a: 'b:NoSchedule'}",
     ENDPOINT,

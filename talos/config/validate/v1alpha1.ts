@@ -310,8 +310,8 @@ function checkLogging(checks: Checks, machine: unknown): void {
     if (pick(destination, "endpoint") === undefined) {
       addError(checks, "empty logging endpoint", path);
     } else {
-      const { scheme, host } = splitUrl(url);
-      if (host === "") addError(checks, "empty logging endpoint's host", `${path}.endpoint`);
+      const { scheme, host, port } = splitUrl(url);
+      if (host + port === "") addError(checks, "empty logging endpoint's host", `${path}.endpoint`);
       if (scheme !== "tcp" && scheme !== "udp") {
         addError(checks, `unexpected logging endpoint scheme ${quote(scheme)}`, `${path}.endpoint`);
       }
