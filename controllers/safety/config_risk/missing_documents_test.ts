@@ -91,7 +91,7 @@ Deno.test("a half-finished move to the documents names what is missing", () => {
       "KubeClusterConfig",
       "clusterName: c, endpoint: 'https://192.0.2.1:6443'",
     ),
-    /^KubeServiceAccountConfig is missing, and so is cluster.controlPlane.endpoint: [^\n]*$/,
+    /^.cluster.serviceAccount requires .*\nKubeServiceAccountConfig is missing, and so is cluster.controlPlane.endpoint: [^\n]*$/,
   );
   doesNotMatch(
     moved("cluster: {proxy: {$patch: delete}}", "KubeProxyConfig", "enabled: false"),

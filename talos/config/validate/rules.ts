@@ -36,7 +36,6 @@ export const KINDS_WITHOUT_RULES: readonly string[] = [
   "NetworkDefaultActionConfig",
   "PCIDriverRebindConfig",
   "SecurityProfileConfig",
-  "SysctlConfig",
   "TrustedRootsConfig",
   "UdevRulesConfig",
 ];

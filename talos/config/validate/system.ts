@@ -170,10 +170,8 @@ export const SYSTEM_CHECKS: Readonly<Record<string, DocumentCheck>> = {
       : undefined;
     if (problem !== undefined) addError(checks, problem, "apiUrl");
   },
-  SysfsConfig: (checks, value) => {
-    const hasEmptyKey = pickEntries(value, "params").some(([key]) => key === "");
-    addErrors(checks, [hasEmptyKey, "params", "sysfs key cannot be empty"]);
-  },
+  SysctlConfig: (checks, value) => checkKeys(checks, value, "sysctl"),
+  SysfsConfig: (checks, value) => checkKeys(checks, value, "sysfs"),
   UnattendedInstallConfig: (checks, value) => {
     if (pickText(value, "installer.image") === "") {
       const message = "installer.image is not set, if Talos is not booted from asset built by " +
@@ -198,6 +196,11 @@ export const SYSTEM_CHECKS: Readonly<Record<string, DocumentCheck>> = {
     }
   },
 };
+
+function checkKeys(checks: Checks, value: Fields, what: string): void {
+  const hasEmptyKey = pickEntries(value, "params").some(([key]) => key === "");
+  addErrors(checks, [hasEmptyKey, "params", `${what} key cannot be empty`]);
+}
 
 function checkImageVerification(checks: Checks, value: Fields): void {
   for (const [i, rule] of pickList(value, "rules").entries()) {

@@ -79,6 +79,7 @@ export const REFUSED: readonly (readonly [documents: readonly string[], error: s
   [["ResolverConfig hostDNS: {logLevel: info}"], "logLevel cannot be set"],
   [["SeccompProfileConfig name: a, profile: {a: b}"], "defaultAction is required"],
   [["StaticEndpointsConfig hostnames: [10.0.0.1]"], "should be listed in addresses"],
+  [["SysctlConfig params: {'': a}"], "key cannot be empty"],
   [["SysfsConfig params: {'': a}"], "key cannot be empty"],
   [
     changed("SysfsConfig params: {a:", "SysfsConfig params: {devices.system.cpu.cpu0.cpufreq.a:"),
