@@ -65,5 +65,5 @@ Deno.test("a plan on an unknown Talos says what it has not checked", async () =>
   match(harmless, /Not checked for Talos \S+ the validation, effects, reboots and risks/);
   doesNotMatch(harmless, /no reboot|without a reboot/i);
   match(await plan(BAD_VALUE), /risk \S+: not checked for Talos \S+; on 1.\d+, /);
-  match(await plan("machine: {nodeLabels: {'a b': c}}"), /on 1.\d+, .*a b/);
+  match(await plan("machine: {nodeLabels: {'a b': c}}"), /on 1.\d+, .*a b/s);
 });
