@@ -67,7 +67,7 @@ function checkName(checks: Checks, name: string): void {
 
 /** A first part with a dot or a colon is the registry. The group is the repository. */
 const IMAGE =
-  /^(?:(?=[^/]*[.:])(?:[\w.:[\]-]+:\d*|[\w.-]+)\/|(?![^/]*[.:][^/]*\/))([a-z0-9._/-]{1,255})(?::[\w.-]{1,128})?(?:@sha256:[0-9a-f]{64})?$/;
+  /^(?:(?=[^/]*[.:])(?:[\w.:[\]-]+:\d*|[\w.!$&'()*+,;=~-]+)\/|(?![^/]*[.:][^/]*\/))([a-z0-9._/-]{1,255})(?::[\w.-]{1,128})?(?:@sha256:[0-9a-f]{64})?$/;
 
 function checkImage(checks: Checks, name: string, image: string): void {
   if (image === "") addError(checks, "image is required", "image");
