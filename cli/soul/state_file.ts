@@ -19,6 +19,7 @@ import {
 } from "../../soulstack/destiny/input/stored.ts";
 import type { Operation } from "../../soulstack/destiny/plan/plan.ts";
 import type { ServiceDefinition } from "../../soulstack/destiny/source/definition.ts";
+import { inferSecretPaths } from "../../soulstack/destiny/state/infer_secret_paths.ts";
 import { migrateState } from "../../soulstack/destiny/state/migrate.ts";
 import {
   isReference,
@@ -108,7 +109,12 @@ export function findState(
   };
   return {
     name,
-    state: current,
+    state: {
+      ...current,
+      secretPaths: stored.secretPaths
+        ? current.secretPaths ?? []
+        : inferSecretPaths(service, current.value),
+    },
     input: storedInputAfter(input, changedFields(stored, current)),
     skippedHosts: textsOf(node?.get("skipped_hosts")?.value ?? []),
   };
@@ -139,7 +145,7 @@ export function writeState(
     state_schema_version: service.stateVersion,
     state: toJson(state.value),
     ...state.references.length > 0 && { references: state.references },
-    ...state.secretPaths?.[0] && { secret_paths: state.secretPaths },
+    secret_paths: state.secretPaths ?? [],
     ...skippedHosts.length > 0 && { skipped_hosts: skippedHosts },
     ...Object.keys(applied).length > 0 && { input: toJson(applied), newer_state: newerState },
     ...journal !== undefined && { journal: toJson(journal) },
