@@ -17,7 +17,6 @@ import { pullCriImage } from "./images.ts";
 import { CONTAINERD, followInstaller, pullSystemImage } from "./install.ts";
 import type { TalosSession, TalosSessions } from "./session.ts";
 import type { ClearedTarget, TalosTarget } from "./target.ts";
-import { FIRST_MINOR_WITH } from "../resources/talos/minors.ts";
 
 /** The parameters of an upgrade. */
 export interface UpgradeParameters {
@@ -68,6 +67,7 @@ export interface UpgradeCalls {
   cancelEtcdDowngrade(target: TalosTarget, options: Signalled): Promise<void>;
 }
 
+const FIRST_WITH_LIFECYCLE = 13;
 /** The META key that names the fallback boot entry. */
 const META_UPGRADE = 0x06;
 const CALL_MS = 30_000;
@@ -142,7 +142,7 @@ export function upgradeCalls(sessions: Pick<TalosSessions, "open">): UpgradeCall
 }
 
 function usesLifecycle({ running, hasInstallArgs, state }: UpgradeParameters): boolean {
-  return talosMinor(running) >= FIRST_MINOR_WITH.lifecycleService &&
+  return talosMinor(running) >= FIRST_WITH_LIFECYCLE &&
     (!hasInstallArgs || state === "maintenance");
 }
 
