@@ -168,7 +168,6 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
       "ui/core/styles/tokens.css",
     ],
   }],
-  ["talos/", { any: [...ADAPTER_RULE.any, "resources/talos/minors.ts"] }],
   ...ADAPTERS.map((adapter) => [adapter, ADAPTER_RULE] as const),
   ["controllers/", {
     any: [
