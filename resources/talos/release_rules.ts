@@ -16,8 +16,7 @@ export const talosReleaseRules = defineRules({
     const isKnown = TALOS_MINORS.some(({ minor }) => id === `1.${minor}`);
     if (stored !== undefined || isKnown) return;
     if (id !== NEXT_TALOS) {
-      const rule =
-        `must be the next minor version, ${NEXT_TALOS}: later ones need a newer Batuta`;
+      const rule = `must be the next minor version, ${NEXT_TALOS}: later ones need a newer Batuta`;
       return refuse("metadata.id", rule, id);
     }
     const releases = context.list(OfferedTalosVersion)

@@ -26,7 +26,9 @@ Deno.test("the acceptance suite on the lab (needs kubectl and talosctl)", { igno
   await using cleanup = new AsyncDisposableStack();
   const folder = await Deno.makeTempDir();
   cleanup.defer(() => Deno.remove(folder, { recursive: true }));
-  const lab = cleanup.use(await startLab(["--talos=1.12.11", "--tls", "--machines", "8", "--state", folder]));
+  const lab = cleanup.use(
+    await startLab(["--talos=1.12.11", "--tls", "--machines", "8", "--state", folder]),
+  );
   await lab.waitFor('cluster "lab" is running', 300_000);
   const server = ["--endpoint", lab.endpoint, "--ca", `${folder}/api/ca.pem`, "--timeout", "9m"];
   if (TEST_PROGRAM !== undefined) server.push("--batuta", TEST_PROGRAM);

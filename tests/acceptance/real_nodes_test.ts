@@ -28,7 +28,15 @@ Deno.test({
     const folder = await Deno.makeTempDir();
     cleanup.defer(() => Deno.remove(folder, { recursive: true }));
     const lab = cleanup.use(
-      await startLab(["--talos=1.12.11", "--real-nodes", "--no-cluster", "--tls", "--machines=4", "--state", folder]),
+      await startLab([
+        "--talos=1.12.11",
+        "--real-nodes",
+        "--no-cluster",
+        "--tls",
+        "--machines=4",
+        "--state",
+        folder,
+      ]),
     );
     await lab.waitFor("machines have joined", 300_000);
     const machines = [1, 2, 3, 4].map((at) => hardwareOf(DEFAULT_SEED, at).uuid);

@@ -31,7 +31,11 @@ export function clusterSecretsRotationStatusController(): Controller {
         return {
           kind: "write",
           labels,
-          spec: { status: step && "a rotation waits to begin", step, error: stored?.spec.refusal ?? "" },
+          spec: {
+            status: step && "a rotation waits to begin",
+            step,
+            error: stored?.spec.refusal ?? "",
+          },
         };
       }
       const total = stepsOf(rotation.authority).length;

@@ -16,7 +16,10 @@ import { type Controller, defineController } from "../../../lib/cosi/controller.
 import { type FactsOf, narrowed, one } from "../../../lib/cosi/inputs.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import { instantMs, type Metadata, type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
-import { RotationStep, StartedRotationSchema } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import {
+  RotationStep,
+  StartedRotationSchema,
+} from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { PodRestartStatusSpec_Phase as PodPhase } from "../../../proto/gen/batuta/rotation_pb.ts";
 import {
   SecretRotationSpec_Component as Component,
