@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier full
 
-/** The life of a cluster on Talos 1.15, by the commands of its user. @module */
+/** The life of a cluster on Talos 1.15 and on the next minor, by the commands of its user. @module */
 
 import {
   deepStrictEqual,
@@ -18,6 +18,7 @@ import { paceAt } from "../../lab/machine_core.ts";
 import { findResources } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { LAST_KNOWN_MINOR } from "../../resources/talos/minors.ts";
 import { configFacts, parseDocuments } from "../../talos/config/documents.ts";
 import { issueTalosClientCertificate } from "../../talos/config/secrets/certificates.ts";
 import { writeTalosconfig } from "../../talos/config/secrets/talosconfig.ts";
@@ -27,7 +28,13 @@ import { DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";
 import { createResource, within } from "../support/server_process.ts";
 import { startSite } from "../support/site.ts";
 
-const VERSIONS = { "1.14.9": ["1.37.1"], "1.15.0": ["1.37.1", "1.38.0"] };
+const UNKNOWN = `1.${LAST_KNOWN_MINOR + 1}`;
+const VERSIONS = {
+  "1.14.9": ["1.37.1"],
+  "1.15.0": ["1.37.1", "1.38.0"],
+  [`${UNKNOWN}.0`]: ["1.37.1"],
+  [`${UNKNOWN}.1`]: ["1.37.1"],
+};
 const WAIT = "--yes --timeout 3m";
 
 interface Site {
@@ -43,14 +50,22 @@ interface Site {
   hasCluster(): Promise<boolean>;
 }
 
-/** Creates the cluster `one` on machines that this host also reaches without the server. */
-async function createCluster(cleanup: AsyncDisposableStack, talos: string): Promise<Site> {
+/**
+ * Creates the cluster `one` on machines that this host also reaches without the server.
+ *
+ * @param ofLast The version of the boot media of the last machine, which stays free.
+ */
+async function createCluster(
+  cleanup: AsyncDisposableStack,
+  talos: string,
+  ofLast = talos,
+): Promise<Site> {
   const { server, state, startMachine } = await startSite(cleanup, 0, { versions: VERSIONS });
   const subnet = `127.${randomInt(1, 255)}.${randomInt(256)}`;
   const addresses = [1, 2, 3, 4].map((host) => `${subnet}.${host}`);
   const start = (index: number): EmulatedMachine =>
     startMachine({
-      talosVersion: `v${talos}`,
+      talosVersion: `v${index === 3 ? ofLast : talos}`,
       pace: paceAt(200),
       bindAddress: "127.0.0.1",
       hardware: hardwareOf(subnet, index, { address: addresses[index] ?? "" }),
@@ -177,4 +192,19 @@ Deno.test("a cluster of Talos 1.14 goes to 1.15, gets its key types, and returns
     await moveTo(site, "1.15.0");
     deepStrictEqual(curvesOf(plane), ["P-384", "P-384"]);
   });
+});
+
+Deno.test("a cluster goes to an unknown Talos, grows and is upgraded there, and returns", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const site = await createCluster(cleanup, "1.15.0", `${UNKNOWN}.0`);
+  const { ctl, machines } = site;
+  const listVersions = () => new Set(machines.map((machine) => machine.view().version));
+  await moveTo(site, `${UNKNOWN}.0`);
+  for (const { quirks } of machines) quirks.hasUnknownEtcdPhase = true;
+  await ctl(`cluster scale one --control-planes 3 --wait ${WAIT}`);
+  for (const talos of [`${UNKNOWN}.1`, "1.15.0"]) {
+    await moveTo(site, talos);
+    deepStrictEqual(listVersions(), new Set([`v${talos}`]));
+    strictEqual(machines.filter((each) => each.view().services.etcd === "Running").length, 3);
+  }
 });
