@@ -55,6 +55,8 @@ export interface StandaloneOptions extends Pick<MachineOptions, "pace" | "log"> 
   /** The schematic of the installed image; false for an image that no Image Factory built. */
   readonly schematic?: string | false;
   readonly hardware?: (node: StandaloneNode) => Partial<Hardware>;
+  /** If set, etcd is not bootstrapped, and the start ends once a control plane waits for that. */
+  readonly skipsBootstrap?: boolean;
   /** If set, control planes run real Kubernetes binaries instead of the emulated API. */
   readonly kubernetes?: RealKubernetes | undefined;
 }
@@ -117,7 +119,7 @@ export async function startStandaloneCluster(
   const close = async (): Promise<void> =>
     void await Promise.all(machines.map((machine) => machine.close()));
   try {
-    await bootstrap(machines);
+    await bootstrap(machines, options);
   } catch (cause) {
     await close();
     throw new CodedError("unavailable", `The emulated cluster "${name}" did not start`, { cause });
@@ -126,9 +128,13 @@ export async function startStandaloneCluster(
   return { ...cluster, close, [Symbol.asyncDispose]: close };
 }
 
-async function bootstrap(machines: readonly EmulatedMachine[]): Promise<void> {
+async function bootstrap(
+  machines: readonly EmulatedMachine[],
+  { skipsBootstrap }: StandaloneOptions,
+): Promise<void> {
   const signal = AbortSignal.timeout(START_TIMEOUT_MS);
   await machines[0]?.until(({ isWaitingForEtcd }) => isWaitingForEtcd, signal);
+  if (skipsBootstrap) return;
   machines[0]?.bootstrap();
   for (const machine of machines) {
     await machine.until(

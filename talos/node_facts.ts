@@ -6,7 +6,10 @@ import { canonicalAddress } from "../lib/lang/ip.ts";
 import { MachineConfigSpecSchema } from "../proto/gen/talos/config_pb.ts";
 import { SystemDiskSpecSchema } from "../proto/gen/talos/resource/block_pb.ts";
 import { IdentitySpecSchema, MemberSpecSchema } from "../proto/gen/talos/resource/cluster_pb.ts";
-import { RuntimeMachineStage as Stage } from "../proto/gen/talos/resource/enums_pb.ts";
+import {
+  EtcdMembershipPhase,
+  RuntimeMachineStage as Stage,
+} from "../proto/gen/talos/resource/enums_pb.ts";
 import { SystemInformationSpecSchema } from "../proto/gen/talos/resource/hardware_pb.ts";
 import { NodenameSpecSchema } from "../proto/gen/talos/resource/k8s_pb.ts";
 import { HostnameStatusSpecSchema } from "../proto/gen/talos/resource/network_pb.ts";
@@ -19,6 +22,7 @@ import {
 } from "../proto/gen/talos/resource/runtime_pb.ts";
 import { readTalosVersion } from "./api.ts";
 import { findOnMachine, specOf } from "./components.ts";
+import { readMembershipStatus } from "./etcd_membership_status.ts";
 import { readSchematic, type ReportedSchematic } from "./schematic.ts";
 import type { TalosSession } from "./session.ts";
 
@@ -48,6 +52,8 @@ export interface NodeFacts {
   /** Without a leading `v`. */
   readonly talosVersion: string;
   readonly isRunning: boolean;
+  /** A control plane that is no voting member. Up to Talos 1.14, its boot does not end instead. */
+  readonly isOutsideEtcd?: boolean;
   /** The stage, and the unmet conditions of readiness. */
   readonly status: MachineStatusSpec;
   /** Empty if Talos is not installed. */
@@ -102,11 +108,12 @@ export async function readNodeFacts(
     find("runtime", "MachineStatuses.runtime.talos.dev", "machine"),
     find("runtime", "SystemDisks.block.talos.dev", "system-disk"),
   ]);
-  const [platform, cmdline, security, schematic] = await Promise.all([
+  const [platform, cmdline, security, schematic, membership] = await Promise.all([
     find("runtime", "PlatformMetadatas.talos.dev", "platformmetadata"),
     find("runtime", "KernelCmdlines.runtime.talos.dev", "cmdline"),
     find("runtime", "SecurityStates.talos.dev", "securitystate"),
     readSchematic(session.state, DEADLINE),
+    readMembershipStatus(session.state, DEADLINE),
   ]);
   return {
     platform: specOf(PlatformMetadataSpecSchema, platform).platform,
@@ -119,6 +126,8 @@ export async function readNodeFacts(
     nodename: specOf(NodenameSpecSchema, node).nodename,
     talosVersion: tag.replace(/^v/, ""),
     isRunning: specOf(MachineStatusSpecSchema, status).stage === Stage.MACHINE_STAGE_RUNNING,
+    isOutsideEtcd: membership !== undefined &&
+      membership.phase !== EtcdMembershipPhase.MEMBERSHIP_PHASE_MEMBER,
     status: specOf(MachineStatusSpecSchema, status),
     systemDisk: specOf(SystemDiskSpecSchema, disk).devPath,
     config,

@@ -176,6 +176,9 @@ export function problemOf(node: ReadNode): string | undefined {
     return 'has no UUID; set one with "talosctl meta write 0x0f UUID" and reboot';
   }
   if (!node.isRunning) return 'is not in the stage "running"; wait until it has booted';
+  if (node.isOutsideEtcd) {
+    return 'is no member of etcd; wait until it has joined, or in a new cluster run "talosctl bootstrap"';
+  }
   if (node.systemDisk === "") return "has no system disk; Talos must be installed on a disk";
   if (!hasUnfinishedChange(node)) return undefined;
   return "has a staged configuration or is in try mode; finish or undo that change";
@@ -188,8 +191,9 @@ async function findMissing(nodes: readonly ReadNode[]): Promise<string[]> {
   const [ids, hostnames, nodenames] = [has("nodeId"), has("hostname"), has("nodename")];
   const missing = (name: string, what: string) => `${name} is ${what}, but not in --nodes`;
   const members = nodes.flatMap(({ members }) => members).filter(({ nodeId }) => !ids.has(nodeId));
-  const controlPlane = nodes.find(({ config, isRunning }) =>
-    isRunning && configFacts(parseDocuments(config)).machineType === "controlplane"
+  const controlPlane = nodes.find(({ config, isRunning, isOutsideEtcd }) =>
+    isRunning && !isOutsideEtcd &&
+    configFacts(parseDocuments(config)).machineType === "controlplane"
   );
   if (members.length > 0 || controlPlane === undefined) {
     return members.map(({ hostname, addresses }) =>
