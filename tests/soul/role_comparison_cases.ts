@@ -134,7 +134,8 @@ password: ${VAULT_VALUE}`,
 {{ (playbook_dir ~ '/templates/footer.j2') is file }} {{ (playbook_dir ~ '/vars') is directory }}
 {{ (playbook_dir ~ '/vars/none.yml') is exists }} {{ (role_path ~ '/tasks/../templates') | realpath | basename }}
 {{ (playbook_dir ~ '/files/conf.d/*') | fileglob | map('basename') | join }} {{ query('fileglob', '*.pem') | length }}
-{{ inventory_file }} {{ inventory_dir | basename }} {{ '/a' is abs }} {{ '/a/b' | relpath('/a') }}`,
+{{ inventory_file }} {{ inventory_dir | basename }} {{ '/a' is abs }} {{ '/a/b' | relpath('/a') }}
+{{ lookup('password', '/dev/null', seed='a') }} {{ lookup('pipe', 'date -u -d @0 +%Y') }}`,
       [TASKS]: `
 - include_vars: "{{ item }}"
   with_first_found: [{files: ["{{ inventory_hostname }}.yml"], skip: true}]

@@ -18,6 +18,8 @@ from soul_agent import request
 
 # The parts of ansible-core and Jinja that look for a role's files. The rest reads Ansible's own.
 CORE_READERS = (
+    # Its term decides whether it differs. Even for /dev/null, it opens a lock file.
+    (re.compile(r"ansible/plugins/lookup/password\.py"), None),
     (re.compile(r"ansible/plugins/(?:filter|test)/\w+\.py"), "plugin"),
     (re.compile(r"ansible/plugins/(?:lookup/\w+|action/include_vars)\.py|jinja2/(?:loaders|utils)\.py"), "search"),
     (re.compile(r"ansible/plugins/action/\w+\.py|ansible/parsing/dataloader\.py"), "repository"),
