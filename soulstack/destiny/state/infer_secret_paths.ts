@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Migrates a state file of 0.7.0 or earlier, which does not say which of its values are secrets. They
- * are the values that the `state_changes` of a scenario take from a secret input field or from Vault.
+ * Migrates a state of 0.7.0 or earlier, which does not say which of its values are secrets. What the
+ * `state_changes` of the scenarios read tells which are.
  *
  * @module
  */
@@ -15,7 +15,7 @@ import { redactInput } from "../input/redact_input.ts";
 import { listSecretPaths, partOf, type Path, redactAll } from "../redaction.ts";
 import type { ServiceDefinition } from "../source/definition.ts";
 import type { Scenario } from "../source/scenario.ts";
-import type { StateChange } from "../source/state_changes.ts";
+import { fieldsOf, type StateChange } from "../source/state_changes.ts";
 import { fieldOf } from "../value.ts";
 
 /** Returns the secret parts of a value that an expression has taken from this variable. */
@@ -87,9 +87,38 @@ function pathsOfChange(scenario: Scenario, change: StateChange, state: ValueMap)
   });
 }
 
+/** Lists the values that a scenario takes from a secret input field or from Vault. */
 export function inferSecretPaths({ scenarios }: ServiceDefinition, state: ValueMap): Path[] {
   const paths = [...scenarios.values()].flatMap((scenario) =>
     scenario.stateChanges.flatMap(({ change }) => pathsOfChange(scenario, change, state))
   );
   return [...new Map(paths.map((path) => [JSON.stringify(path), path])).values()];
+}
+
+/** Whether a change sets a field to the input field of the same name, and to nothing else. */
+function copiesInput(change: StateChange, name: string): boolean {
+  if (change.kind !== "set" || change.value?.kind !== "text") return false;
+  return change.value.parts.every((part) =>
+    typeof part !== "string" &&
+    part.parsed.reads.every(({ path }) => path.join(".") === `input.${name}`)
+  );
+}
+
+/**
+ * A Keeper has found the `suspected` values by the texts of its secrets, which can be ordinary words.
+ * Leaves out the fields that are only ever copied from an input field without a secret.
+ */
+export function withoutPublicInput(
+  service: ServiceDefinition,
+  state: ValueMap,
+  suspected: readonly Path[],
+): Path[] {
+  const changes = [...service.scenarios.values()]
+    .flatMap(({ stateChanges }) => stateChanges.map(({ change }) => change));
+  const declared = new Set(inferSecretPaths(service, state).map(([name]) => name));
+  return suspected.filter(([name = ""]) => {
+    const writers = changes.filter((change) => fieldsOf(change).includes(name));
+    return declared.has(name) || typeof fieldOf(state, name) === "object" || writers.length === 0 ||
+      !writers.every((change) => copiesInput(change, name));
+  });
 }

@@ -14,7 +14,7 @@ import { CHANNELS } from "../cluster/channels.ts";
 import type { Fleet } from "../fleet.ts";
 import { listMembers } from "../hosts/members.ts";
 import { problem } from "../problem.ts";
-import { changedInputOf, isOtherInput, keepsInputOf } from "../runs/input.ts";
+import { changedInputOf, isOtherInput, keepsInputOf, secretPathsOf } from "../runs/input.ts";
 import { getScenario, type StoredRunSpec } from "../runs/run_spec.ts";
 import { narrowRun } from "../runs/selection.ts";
 import { type Alongside, startRun } from "../runs/start.ts";
@@ -37,16 +37,18 @@ async function buildRunSpec(
   input: object,
   isDry = false,
 ): Promise<StoredRunSpec> {
-  const { name, service, ref, spec, state, references, secretPaths, hidden } = incarnation;
+  const { name, service, ref, spec, state, references, hidden } = incarnation;
   const version = incarnation.state_schema_version;
   const pin = await catalogue.pinService(service, ref);
-  const { stateVersion } = await catalogue.service(pin);
+  const definition = await catalogue.service(pin);
+  const { stateVersion } = definition;
   if (stateVersion !== version) {
     throw problem(
       "validation-failed",
       `The state of "${name}" has schema version ${version}, but the service at "${ref}" now uses version ${stateVersion}: upgrade the incarnation first`,
     );
   }
+  const secretPaths = secretPathsOf(incarnation, definition);
   return {
     pin,
     isDry,

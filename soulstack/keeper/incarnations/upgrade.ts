@@ -18,7 +18,7 @@ import { toJson } from "../../destiny/value.ts";
 import type { Fleet } from "../fleet.ts";
 import { problem } from "../problem.ts";
 import { commitState } from "../runs/ending.ts";
-import { stateOf, storedInputOf } from "../runs/input.ts";
+import { secretPathsOf, stateOf, storedInputOf } from "../runs/input.ts";
 import { type Actor, writeAudit } from "../store/audit.ts";
 import type { Queries } from "../store/database.ts";
 import { FREE, getIncarnation, type Incarnation, takeIncarnation } from "../store/incarnations.ts";
@@ -58,9 +58,10 @@ export async function upgradeIncarnation(
   // must be possible.
   const [reached] = await database`
     select 1 from state_history where incarnation = ${name} and not is_migration limit 1`;
+  const stored = { ...stateOf(incarnation), secretPaths: secretPathsOf(incarnation, definition) };
   const state = !reached && Object.keys(incarnation.state).length === 0
-    ? stateOf(incarnation)
-    : findings.attempt(() => migrateState(definition, stateOf(incarnation), version, secrets));
+    ? stored
+    : findings.attempt(() => migrateState(definition, stored, version, secrets));
   const error = findings.list().map(formatFinding).join("\n") || null;
   const run = {
     apply_id: newUlid(),

@@ -7,7 +7,9 @@ import type { ValueMap } from "../../../lib/lang/template/values.ts";
 import type { Contract } from "../../destiny/input/field.ts";
 import { mergeInput } from "../../destiny/input/merge.ts";
 import { CONVERGE, currentInput, type StoredInput } from "../../destiny/input/stored.ts";
+import type { ServiceDefinition } from "../../destiny/source/definition.ts";
 import type { Scenario } from "../../destiny/source/scenario.ts";
+import { withoutPublicInput } from "../../destiny/state/infer_secret_paths.ts";
 import type { Traced } from "../../destiny/input/references.ts";
 import { fieldOf, fromJson, mapOf, showValue, toJson } from "../../destiny/value.ts";
 import type { Seal } from "../ledger/seal.ts";
@@ -20,6 +22,14 @@ export function valuesOf(json: JsonObject): ValueMap {
 
 export function stateOf({ state, references, secretPaths }: Incarnation): Traced {
   return { value: valuesOf(state), references, secretPaths };
+}
+
+/** Returns the parts of the state that a run of this service must treat as secrets. */
+export function secretPathsOf(
+  { state, secretPaths, hasFormerState }: Incarnation,
+  service: ServiceDefinition,
+): Incarnation["secretPaths"] {
+  return hasFormerState ? withoutPublicInput(service, valuesOf(state), secretPaths) : secretPaths;
 }
 
 export function storedInputOf({ appliedInput, newerState }: Incarnation): StoredInput {

@@ -63,6 +63,8 @@ export interface Incarnation {
   readonly references: readonly Reference[];
   /** The parts of `state` that come from secrets. */
   readonly secretPaths: readonly Path[];
+  /** Whether 0.7.0 or earlier has stored the state, so that a search for texts found these parts. */
+  readonly hasFormerState: boolean;
   /** The input of the last run that converged the hosts. */
   readonly appliedInput: JsonObject;
   /** The fields of the state that other runs have changed since. */
@@ -72,7 +74,10 @@ export interface Incarnation {
 }
 
 type Row =
-  & Omit<Incarnation, "references" | "secretPaths" | "appliedInput" | "newerState" | "hidden">
+  & Omit<
+    Incarnation,
+    "references" | "secretPaths" | "hasFormerState" | "appliedInput" | "newerState" | "hidden"
+  >
   & {
     readonly newer_state: string[] | null;
     readonly applied_input: JsonObject | null;
@@ -165,6 +170,7 @@ export async function getIncarnation(
     state: state.value,
     references: state.references ?? [],
     secretPaths: state.secretPaths ?? findSecretPaths(mapOf(fromJson(state.value)), state.hidden),
+    hasFormerState: state.secretPaths === undefined,
     appliedInput: input.value,
     newerState: row.newer_state ?? Object.keys(state.value),
     hidden: [...spec.hidden, ...state.hidden, ...input.hidden],
