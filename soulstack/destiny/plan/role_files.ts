@@ -37,10 +37,12 @@ function pack(file: SharedFile): Packed | undefined {
 /**
  * The repository may have the keys of other hosts, so a host gets only what its role can name, by its
  * own text or by `values`. Outside `files/`, that takes the whole name, or a value as its stem.
+ * A value that names another host, as in a list of peers, is no such stem.
  */
 export function selectFiles(
   { sharedFiles, unsent, bundle, isFullyRead, uses }: PackedRole,
   values: readonly string[],
+  isOtherHost: (name: string) => boolean,
 ): { files: string[]; omittedFiles: string[]; encrypted: ArchivedFile[] } {
   const selected = {
     files: [] as string[],
@@ -56,7 +58,7 @@ export function selectFiles(
     const name = basename(file.path);
     const stem = name.replace(/(?<=.)\.[^.]*$/, "");
     if (isCopied(file)) return wordsOf(stem).every(isNamed);
-    return uses.fileNames.has(name) || given.has(name) || given.has(stem);
+    return uses.fileNames.has(name) || given.has(name) || given.has(stem) && !isOtherHost(stem);
   };
   const mayFindAny = !isFullyRead || SEARCHES.some(isNamed);
   const { named = [], others = [] } = Object.groupBy(

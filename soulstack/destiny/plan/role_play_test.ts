@@ -273,6 +273,16 @@ Deno.test("beside files/, a host gets what its role names in full, and the names
   ]);
 });
 
+Deno.test("a list of peers does not bring a host the variables files of the others", () => {
+  const texts = { "vars/a.yml": "", "vars/b.yml": "key: of-b", "vars/gold.yml": "" };
+  const { files, omittedFiles } = sentPlay(texts, TWO, [role("vars: {peers: [a, b], tier: gold}")]);
+  deepStrictEqual(
+    files.flatMap((each) => unpack(Uint8Array.fromBase64(each))).map(({ path }) => path),
+    ["vars/a.yml", "vars/gold.yml"],
+  );
+  ok(omittedFiles.includes("vars/b.yml"));
+});
+
 Deno.test("a role that fails before its first task leaves no journal entry", () => {
   const error = { code: "ansible.not_begun", message: "needs Python 3.13" };
   const { journal, end } = apply({}, {
