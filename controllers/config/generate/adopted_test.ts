@@ -320,3 +320,14 @@ Deno.test("a cluster whose workers have another server's host entries is adopted
     false,
   );
 });
+
+Deno.test("contract 1.15 gives KubePrism no readiness check that the old API servers refuse", () => {
+  for (const [minor, isChecked] of [[13, false], [14, true]] as const) {
+    const plan = adoptOn("1.15.0", configOf("controlplane", minor), configOf("worker", minor));
+    for (const machine of plan.machines) {
+      const raised = generateAdopted(plan, machine, { contract: "v1.15" });
+      match(raised, /kind: KubePrismConfig\nport: 7445/);
+      strictEqual(raised.includes("readinessCheck: true"), isChecked, `from 1.${minor}`);
+    }
+  }
+});

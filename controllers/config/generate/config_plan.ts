@@ -38,7 +38,7 @@ import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { withVersions } from "../../../talos/config/kubernetes_components.ts";
 import { bundleOfMachine } from "../../shared/rotation_steps.ts";
 import { withBootSettings } from "../../../talos/config/generate/without_server.ts";
-import { parseContract, since } from "../../../talos/config/contract.ts";
+import { type Contract, parseContract, since } from "../../../talos/config/contract.ts";
 import { embeddedDiscoveryPatch } from "../../../talos/config/embedded_discovery.ts";
 import { withoutInstallDisk } from "../../../talos/config/patch/forbidden.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
@@ -271,6 +271,16 @@ type Sources = {
 
 const LOAD_BRIDGE = "machine: {kernel: {modules: [{name: bridge}]}}";
 
+/**
+ * The API servers of contracts before 1.14 refuse the anonymous requests of KubePrism's readiness
+ * check. A worker that got the new contract before them would find no healthy one.
+ */
+function kubePrismPatches(contract: Contract, initial: Contract): string[] {
+  return since(contract, 15) && !since(initial, 14)
+    ? ["{apiVersion: v1alpha1, kind: KubePrismConfig, readinessCheck: false}"]
+    : [];
+}
+
 function generate(
   machine: Resource<typeof ClusterMachine>,
   { secrets, version, joinConfig }: Omit<Sources, "patches">,
@@ -293,9 +303,9 @@ function generate(
   const { labels } = machine.metadata;
   const contract = parseContract(version.spec.version);
   const { initialVersion } = version.spec;
+  const initial = initialVersion ? parseContract(initialVersion) : contract;
   // Raising the contract moves no secret: the generated encryption has no provider `identity`.
-  const layout = install.layout ??
-    defaultLayout(initialVersion ? parseContract(initialVersion) : contract);
+  const layout = install.layout ?? defaultLayout(initial);
   const base = generateManagedBase({
     bundle: bundleOfMachine(secrets, LABEL_CONTROL_PLANE_ROLE in labels),
     clusterName: install.clusterName || (labels[LABEL_CLUSTER] ?? ""),
@@ -320,7 +330,8 @@ function generate(
     : [];
   const apply = install.isEncrypted ? applyWithEncryption : applyConvertedPatches;
   const bridge = sourcesOf(version)?.loadsBridge ? [LOAD_BRIDGE] : [];
-  const all = [...join, ...discovery, ...bridge, ...moved, ...content, ...own];
+  const prism = kubePrismPatches(contract, initial);
+  const all = [...join, ...discovery, ...bridge, ...prism, ...moved, ...content, ...own];
   const applied = apply(base, all, {
     isRaised: initialVersion !== "",
     minor: talosMinor(install.talos),
