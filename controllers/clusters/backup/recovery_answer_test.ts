@@ -15,7 +15,7 @@ function ask(
   request: SpecInit<typeof EtcdRecovery>,
   more: Partial<RequestFacts> = {},
   members: bigint[] = [],
-  reported: Pick<ReachableMachine, "talosVersion" | "hasMembershipStatus"> = {},
+  reported: Pick<ReachableMachine, "talosVersion" | "hasMembershipStatus" | "config"> = {},
 ) {
   const seen = planes.map((state, at): SurveyedMachine => {
     const id = "abcde".charAt(at);
@@ -107,4 +107,16 @@ Deno.test("answerRequest() wipes nothing unless the steps after the wipe are kno
     problemsOf([-5], "v1.14.0", false),
   ];
   deepStrictEqual(accepted, ["", "", ""]);
+});
+
+Deno.test("answerRequest() wipes no control plane that would start an empty etcd by itself", () => {
+  const problemsOf = (config: string): string =>
+    ask([-5], { snapshot: "backup" }, {}, [], { config }).answer.problems.join();
+  const inSection = (flag: string): string =>
+    `version: v1alpha1\ncluster: {etcd: {extraArgs: {${flag}: x}}}`;
+  const inDocument =
+    "apiVersion: v1alpha1\nkind: EtcdMemberConfig\nextraArgs: {initial-cluster: x}";
+  match(problemsOf(inSection("initial-cluster")), /a has the etcd flag initial-cluster/);
+  match(problemsOf(inDocument), /a has the etcd flag initial-cluster/);
+  deepStrictEqual(problemsOf(inSection("initial-cluster-token")), "");
 });

@@ -23,6 +23,7 @@ import {
   ClusterMachine,
   ClusterMachineIdentity,
 } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { findIdentityDoubt } from "../../../resources/link/identity.ts";
 import { Link } from "../../../resources/link/link.ts";
@@ -43,6 +44,8 @@ export interface ListedMachine {
   readonly target: TalosTarget | undefined;
   /** Set while another machine has its disk, so that either may have the newer data. */
   readonly doubt?: Reason | undefined;
+  /** The redacted configuration with which it would boot. */
+  readonly config?: string | undefined;
 }
 
 /** A reachable control plane with the state of its etcd. */
@@ -59,6 +62,7 @@ const OF_MACHINE = {
   machine: one(Machine),
   link: one(Link),
   identity: one(ClusterMachineIdentity),
+  applied: one(ClusterMachineConfigStatus),
   target: TARGET,
 };
 
@@ -78,7 +82,11 @@ export async function listMachines(
     (LABEL_CONTROL_PLANE_ROLE in metadata.labels) === (role === "controlPlanes")
   );
   return await Promise.all(wanted.map(async ({ metadata }) => {
-    const { machine, link, identity, target } = await readInputs(OF_MACHINE, { metadata }, reader);
+    const { machine, link, identity, applied, target } = await readInputs(
+      OF_MACHINE,
+      { metadata },
+      reader,
+    );
     return {
       id: metadata.id,
       sinceMs: instantMs(metadata.created),
@@ -86,6 +94,7 @@ export async function listMachines(
       knownMember: identity?.spec.etcdMemberId ?? 0n,
       target: machine?.spec.connected ? target : undefined,
       doubt: findIdentityDoubt(link),
+      config: applied?.spec.redactedCurrentMachineConfig,
     };
   }));
 }

@@ -8,6 +8,8 @@
  */
 
 import { hasEtcdControllers, isUnknownTalos } from "../../../resources/talos/minors.ts";
+import { etcdSettingsOf } from "../../../talos/config/documents.ts";
+import { documentsOf } from "../../config/config_text.ts";
 import type { ReachableMachine, SurveyedMachine } from "./survey.ts";
 
 const BY_HAND = 'get a talosconfig with "batuta ctl cluster export CLUSTER --to DIRECTORY" and ' +
@@ -26,6 +28,14 @@ export function whyNoRestore(seen: readonly SurveyedMachine[]): string | undefin
   if (unknown !== undefined) {
     return `${unknown.id} runs Talos ${unknown.talosVersion}, which this release of Batuta does not ` +
       `know, so etcd might be wiped and not start again: upgrade Batuta, or ${BY_HAND}`;
+  }
+  // With this flag, Talos starts an empty member by itself instead of waiting for a bootstrap.
+  const manual = reachable.find(({ config = "" }) =>
+    "initial-cluster" in etcdSettingsOf(documentsOf(config) ?? []).extraArgs
+  );
+  if (manual !== undefined) {
+    return `${manual.id} has the etcd flag initial-cluster, so it would not wait for the restored ` +
+      `data after its wipe: remove the flag from its config patch, or ${BY_HAND}`;
   }
   const silent = reachable.find(({ state, talosVersion = "", hasMembershipStatus }) =>
     state === "data" && hasEtcdControllers(talosVersion) && !hasMembershipStatus
