@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, doesNotMatch, ok } from "node:assert/strict";
+import { REDACTED } from "../../lib/base/redact.ts";
 import { TaskStatus } from "../../proto/gen/soul/keeper_pb.ts";
 import { moveSecretPaths } from "./redaction.ts";
 import {
@@ -135,6 +136,26 @@ Deno.test("a secret stays one through results and destinies", () => {
       `input: ${fields}\noutput: ${fields.replace(", secret: true", "")}`,
     ),
   });
+});
+
+Deno.test("the content of a world-readable file is masked, but is a secret only if the task says so", () => {
+  const read = (name: string, params = "", keys = "") =>
+    `{module: core.file.read, register: ${name}, params: {path: /a, ${params}}, ${keys}}`;
+  const answer = () => ({ registerData: { content: "web-4711", world_readable: true } });
+  checkSecrecy(
+    scenario([
+      read("plain"),
+      read("declared", "secret: true"),
+      read("quiet", "", "no_log: true"),
+      uses("public", "register.plain.content"),
+      uses("secret", "register.declared.content"),
+      uses("secret", "register.quiet.content"),
+    ]),
+    { answer },
+  );
+  const print = "{module: core.debug.print, params: {v: '${ register.plain.content }'}}";
+  const { params } = play(scenario([read("plain"), print]), { answer });
+  deepStrictEqual(params.at(-1), { v: REDACTED });
 });
 
 Deno.test("a secret that a run stores in the state stays one in later runs, and after a migration", () => {

@@ -127,8 +127,14 @@ export const FILE_STATES = {
   "core.file.read": {
     description:
       "Reads a file of up to 1 MiB for later tasks or the state, also in a dry run. `content` is null unless the file is UTF-8 text.",
-    params: { path, secret: preset("boolean", true, "Mask the content in the output of the run.") },
-    result: ["path", "content", "content_base64"],
+    params: {
+      path,
+      secret: optional(
+        "boolean",
+        "Whether the content is a secret. By default it is masked in the output, and is a secret unless the file is world-readable.",
+      ),
+    },
+    result: ["path", "content", "content_base64", "world_readable"],
   },
   "core.file.absent": {
     description: "No file or symbolic link at this path.",

@@ -140,7 +140,9 @@ function listSecretFields(fields: ValueMap, { action, task, scope }: SentTask): 
   if (action.module === "core.vault.kv-read" && !task.noDiff) return ["data"];
   const content = ["content", "content_base64"];
   if (!task.noDiff) {
-    return action.module === "core.file.read" && task.params?.secret !== false ? content : [];
+    if (action.module !== "core.file.read") return [];
+    const isSecret = task.params?.secret ?? fields["world_readable"] !== true;
+    return isSecret ? content : [];
   }
   const isOpaque = resultFieldsOf(action.state) === undefined || task.module === ROLE;
   const repeatsSecret = (name: string) => {

@@ -16,7 +16,7 @@ function refuseSharedFile(path: string): void {
   if (!READ_BY_ALL.test(resolveParentPath(path))) return;
   throw failure(
     "secret_readable",
-    `Cannot write "${path}": the task has a secret or no_log, and every user must be able to read this file; set mode: "0644" if they may see what it writes`,
+    `Cannot write "${path}": the task has a secret, no_log or a private src, and every user must be able to read this file; set mode: "0644" if they may see what it writes`,
   );
 }
 

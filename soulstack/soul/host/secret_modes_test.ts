@@ -68,6 +68,20 @@ Deno.test(
   },
 );
 
+Deno.test("the copy of a private file narrows an existing file, unless the task names a mode", async () => {
+  using host = openFolder();
+  await host.sh("echo key >key; echo text >text; chmod 600 key; touch old named public");
+  const copy = (src: string, path: string, more = {}) =>
+    converge(host, task("file.present", { src: host.at(src), path: host.at(path), ...more }));
+  match((await copy("key", "old")).warnings.join(), /only the user \d+ can read it/);
+  await copy("key", "named", { mode: "0644" });
+  await copy("text", "public");
+  deepStrictEqual(
+    ["old", "named", "public"].map((name) => findOnDisk(host.at(name))?.mode),
+    [0o600, 0o644, 0o644],
+  );
+});
+
 Deno.test("a task that adds nothing to a file leaves its mode", async () => {
   using host = openFolder();
   await host.sh("echo key >f");

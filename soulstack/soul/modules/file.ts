@@ -18,6 +18,8 @@ import {
   modeForNewFile,
   resolveAttributes,
 } from "../host/file_steps.ts";
+import { resolveParentPath } from "../host/files.ts";
+import type { Host } from "../host/host.ts";
 import type { Module, Params } from "../host/plan.ts";
 import type { Origin } from "../host/public_lines.ts";
 import { narrowForSecret } from "../host/secret_modes.ts";
@@ -32,6 +34,13 @@ function givenContent(
   return stream === undefined ? undefined : parseStream(stream);
 }
 
+/** Whether every user can enter a directory and all those above it. */
+function isOpenToAll(host: Host, directory: string): boolean {
+  if (directory === "/") return true;
+  const { mode = 0 } = host.files.find(directory) ?? {};
+  return (mode & 0o001) !== 0 && isOpenToAll(host, dirname(directory));
+}
+
 export const fileModule: Module<"file"> = {
   async "core.file.present"(params, host) {
     const { path, src, validate } = params;
@@ -44,7 +53,9 @@ export const fileModule: Module<"file"> = {
     // A new copy inherits the source's mode, so that a copy of a private key stays private.
     const newMode = modeForNewFile(host, path, (source?.mode ?? FILE_MODE) & 0o755);
     const addsNothing = (given ?? source) === undefined;
-    const narrowed = addsNothing ? wanted : narrowForSecret(host, path, now, wanted);
+    const copiesSecret = source !== undefined && (source.mode & 0o004) === 0;
+    const writer = copiesSecret ? { ...host, hasSecret: true } : host;
+    const narrowed = addsNothing ? wanted : narrowForSecret(writer, path, now, wanted);
     const mode = narrowed.mode ?? now?.mode ?? newMode;
     const origin: Origin = src !== undefined && source
       ? { kind: "copy", path: src, source }
@@ -74,7 +85,7 @@ export const fileModule: Module<"file"> = {
   },
 
   "core.file.read"({ path }, host) {
-    const { content } = host.files.get(path, "file");
+    const { content, mode } = host.files.get(path, "file");
     if (sizeOf(content) > MAX_READ_MIB << 20) {
       throw failure(
         "too_large",
@@ -85,7 +96,13 @@ export const fileModule: Module<"file"> = {
     }
     const bytes = Buffer.from(bytesOf(content));
     const text = isUtf8(bytes) && !bytes.includes(0) ? bytes.toString() : null;
-    return { steps: [], result: { path, content: text, content_base64: bytes.toBase64() } };
+    const result = {
+      path,
+      content: text,
+      content_base64: bytes.toBase64(),
+      world_readable: (mode & 0o004) !== 0 && isOpenToAll(host, dirname(resolveParentPath(path))),
+    };
+    return { steps: [], result };
   },
 
   "core.file.absent": async ({ path }, host) => ({

@@ -219,3 +219,11 @@ Deno.test("core.file.read returns text and bytes, up to its limit", async () => 
   await refuse(host, read("large"), /limit is 1 MiB/);
   await refuse(host, read("none"), /file_missing/);
 });
+
+Deno.test("core.file.read reports whether every user can read the file", async () => {
+  using host = openFolder();
+  await host.sh("mkdir -m 750 closed; touch key closed/key; chmod 640 key; chmod 755 .");
+  const paths = ["/etc/passwd", host.at("key"), host.at("closed/key")];
+  const events = await expect(host, "ok ok ok", paths.map((path) => task("file.read", { path })));
+  deepStrictEqual(events.map((each) => each.registerData?.world_readable), [true, false, false]);
+});
