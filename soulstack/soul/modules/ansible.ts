@@ -9,13 +9,9 @@ import { AnsibleRunner, type ModuleExit } from "../backends/ansible.ts";
 import { findOnDisk } from "../host/disk.ts";
 import { failure, unpredictable } from "../host/failure.ts";
 import { describeEdit } from "../host/file_diff.ts";
-import { formatMode } from "../host/file_steps.ts";
-import { realPathOf } from "../host/files.ts";
 import { checkFailureIsReal, type Host, withoutCredentials } from "../host/host.ts";
 import type { Module, Params, Plan } from "../host/plan.ts";
-import { narrowForSecret } from "../host/secret_modes.ts";
-
-type Args = Readonly<Record<string, unknown>>;
+import { type Args, secretModeOf } from "./ansible_secrets.ts";
 
 /** Fields that repeat the parameters or whole files, or that are the status of every task. */
 const DROPPED =
@@ -25,23 +21,6 @@ const DROPPED =
 function argsOf(module: string, args: Args): Args {
   const { cmd, ...others } = args;
   return module === "ansible.builtin.command" && cmd ? { ...others, _raw_params: cmd } : args;
-}
-
-/** The modules that write their parameters into the file at `path` or `dest`, and take a `mode`. */
-const WRITES_FILE =
-  /^(?:ansible\.builtin\.(?:copy|lineinfile|blockinfile|replace|get_url)|community\.general\.(?:ini_file|htpasswd))$/;
-
-/** Returns the mode that keeps the task's secret from other users, as the core modules do. */
-function secretModeOf(module: string, args: Args, host: Host): string | undefined {
-  const path = args.path ?? args.dest ?? args.destfile ?? args.name;
-  const writes = WRITES_FILE.test(module) && args.state !== "absent" && typeof path === "string";
-  if (!host.hasSecret || !writes || (args.mode ?? null) !== null) return undefined;
-  const now = findOnDisk(realPathOf(path));
-  // The file in a directory may or may not exist.
-  if (now?.kind !== "file") return args.group === undefined ? "go-rwx" : "o-rwx";
-  const named = args.group === undefined ? {} : { gid: now.gid };
-  const { mode } = narrowForSecret(host, path, now, named);
-  return mode === undefined ? undefined : formatMode(mode);
 }
 
 /** Returns a number that a double cannot hold, such as the modulus of a key, as a string. */
