@@ -240,7 +240,7 @@ function judge(use: Use, on: Circumstances, hasStaged: boolean): Verdict {
       if (/^[/~]/.test(use.name) && (hasStaged || on.connection === "local")) return undefined;
       return [
         "control_node",
-        `The host does not have "${use.name}" of the control node: commit it to files/, templates/ or vars/, and give its name in the role or in "vars"`,
+        `The host does not have "${use.name}" of the control node: commit it to files/, templates/ or vars/, and give its whole name in the role or in "vars"`,
       ];
   }
 }

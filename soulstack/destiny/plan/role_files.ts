@@ -34,15 +34,37 @@ function pack(file: SharedFile): Packed | undefined {
   return packed.get(file);
 }
 
+/** The words of a host's name, and of its short name unless it is an address. */
+function namesOf(host: string): string[] {
+  const [short = ""] = host.split(".");
+  return (/^\d+$/.test(short) ? [host] : [host, short]).map((name) => partsOf(name).join(" "));
+}
+
+function partsOf(name: string): string[] {
+  return name.split(/[._-]/);
+}
+
+/** Counts the words of the longest of `names` that is in a file's name. */
+function longestMatch(fileName: string, names: ReadonlySet<string>): number {
+  const parts = partsOf(fileName);
+  for (let length = parts.length; length > 0; length--) {
+    for (let at = 0; at + length <= parts.length; at++) {
+      if (names.has(parts.slice(at, at + length).join(" "))) return length;
+    }
+  }
+  return 0;
+}
+
 /**
  * The repository may have the keys of other hosts, so a host gets only what its role can name, by its
  * own text or by `values`. Outside `files/`, that takes the whole name, or a value as its stem.
- * A value that names another host, as in a list of peers, is no such stem.
+ * A file that is named after another host takes its whole name, which a list of peers does not give.
  */
 export function selectFiles(
   { sharedFiles, unsent, bundle, isFullyRead, uses }: PackedRole,
   values: readonly string[],
-  isOtherHost: (name: string) => boolean,
+  sid: string,
+  otherHosts: readonly string[],
 ): { files: string[]; omittedFiles: string[]; encrypted: ArchivedFile[] } {
   const selected = {
     files: [] as string[],
@@ -54,11 +76,17 @@ export function selectFiles(
   const isNamed = (word: string) => uses.words.has(word) || given.has(word);
   const isCopied = ({ path }: SharedFile) => path.startsWith("files/");
   let room = (MAX_PACKED_MIB << 20) * 4 / 3 - bundle.archive.length;
+  const ownNames = new Set(namesOf(sid));
+  const otherNames = new Set(sharedFiles.length > 0 ? otherHosts.flatMap(namesOf) : []);
   const hasName = (file: SharedFile) => {
     const name = basename(file.path);
     const stem = name.replace(/(?<=.)\.[^.]*$/, "");
+    if (longestMatch(name, otherNames) > longestMatch(name, ownNames)) {
+      const isHostName = otherNames.has(partsOf(name).join(" "));
+      return uses.fileNames.has(name) || given.has(name) && !isHostName;
+    }
     if (isCopied(file)) return wordsOf(stem).every(isNamed);
-    return uses.fileNames.has(name) || given.has(name) || given.has(stem) && !isOtherHost(stem);
+    return uses.fileNames.has(name) || given.has(name) || given.has(stem);
   };
   const mayFindAny = !isFullyRead || SEARCHES.some(isNamed);
   const { named = [], others = [] } = Object.groupBy(

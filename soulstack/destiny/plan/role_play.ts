@@ -144,7 +144,7 @@ class PlayBuilder {
     const circumstances = this.#circumstancesOf(playHosts.length, missing, [...others.values()]);
     this.#refuseDifferences(circumstances, own.reached, others.size > 0);
     const values = [sid, showValue(this.#vars), ...own.reached.values().map((e) => e.toYaml())];
-    const { encrypted, ...files } = selectFiles(role, values, (name) => others.has(name));
+    const { encrypted, ...files } = selectFiles(role, values, sid, [...others.keys()]);
     const ownFile = toVariablesFile({ sent: own.sent, missing }, stops);
     const { hosts, groups, sourceFiles } = this.#common.inventory;
     const inventoryFile = sourceFiles?.get(sid);

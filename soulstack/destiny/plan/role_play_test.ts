@@ -283,6 +283,35 @@ Deno.test("a list of peers does not bring a host the variables files of the othe
   ok(omittedFiles.includes("vars/b.yml"));
 });
 
+Deno.test("a list of peers brings a host an entry of files/ of another only by its whole name", () => {
+  const own = ["a.key", "gold.key", "web.conf", "b.pub"];
+  const foreign = ["b.key", "b/key", "b-key.pem", "db-2.example.org.key", "db-2.key"];
+  const { files, omittedFiles } = sentPlay(
+    {
+      [MAIN]: "- copy: src=web.conf",
+      ...Object.fromEntries([...own, ...foreign].map((name) => [`files/${name}`, ""])),
+    },
+    { hosts: ["a", "b", "db-2.example.org", "web"].map((sid) => member(sid)) },
+    [role("vars: {peers: [a, b, db-2.example.org], tier: gold, key: b.pub}")],
+  );
+  deepStrictEqual(
+    files.flatMap((each) => unpack(Uint8Array.fromBase64(each))).map(({ path }) => path).sort(),
+    own.map((name) => `files/${name}`).sort(),
+  );
+  // The agent refuses a role that looks for one of these.
+  deepStrictEqual(
+    omittedFiles.filter((path) => path.startsWith("files/")),
+    foreign.map((name) => `files/${name}`).sort(),
+  );
+});
+
+Deno.test("a host gets its own entry of files/, although a part of its name is another host", () => {
+  const { files } = apply({ "files/a-1.key": "" }, { hosts: [member("a"), member("a-1")] })
+    .requests.filter(({ sid }) => sid === "a-1").flatMap(({ tasks }) => tasks)
+    .map(({ params }): RolePlay => Object(params?.play)).at(-1) ?? {};
+  strictEqual(files?.length, 1);
+});
+
 Deno.test("a role that fails before its first task leaves no journal entry", () => {
   const error = { code: "ansible.not_begun", message: "needs Python 3.13" };
   const { journal, end } = apply({}, {
