@@ -78,7 +78,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     GitRiskNotAcknowledged GitSourceSuspended GitUpgradeIncomplete GitUpgradeStopped ManifestDataLoss SecretNotFound
     InstallationIncomplete InstallationNeedsReboot ConfigReturnsAfterReset InstallerPullFailed InvalidConfig InvalidConfigPatch JoinTokenInvalid JoinTokenNoLongerValid
     KubernetesUpgradeFailed WorkerPortUnavailable LoadBalancerPortsExhausted MachineCredentialsMismatch
-    ChangeUntested CniChangeFailed CNIMissing CNIFailing NetworkMisconfigured
+    ChangeUntested CniChangeFailed ConfigBeforeUpgrade CNIMissing CNIFailing NetworkMisconfigured
     MachineCopied MachineReturned
     MachineNotUpgraded MachineRevoked MachineSetConfigErrors MachineUnhealthy ManifestsFailed
     NoControlPlane NoInstallDisk NodeTokenMismatch ParentNotFound ProviderDoesNotOwnMachine
@@ -90,7 +90,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     TalosVersionNotOffered TargetStillUnreachable TooManyExposedServices UpgradeNotPossible
     FirewallBlocksServer AddressNotUnique AddressStillListed ExtensionConfigRemoved VolumeRemoved
     HostnameNotUnique NoMatchingAddress NodeIdentityChanged NodeMetadataConflict TaintEvictsPods
-    TaintNotInEffect PodRestartStalled UnknownConfigDocument TalosNewerThanServer
+    TaintNotInEffect TalosBehaviorChanges PodRestartStalled UnknownConfigDocument TalosNewerThanServer
     FirewallBlocksCluster ImmutableSettingChanged UnusableConfigValue VolumeLockout InstallDiskHasData
     WireGuardKeyRevoked ConfigDrift EndpointUnreachable VirtualIpWithoutLink BootableDiskRemains
     BackupLocationMissing BackupOnStateDisk CredentialExpiring DeletionProtected DeletionProtectionOff
