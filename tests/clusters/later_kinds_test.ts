@@ -23,10 +23,18 @@ Deno.test("only the known controllers read lists that are filtered or copied on 
     "upgrade.MachineUpgradeController",
     "upgrade.MaintenanceTaskController",
   ].flatMap((name) => [`${name} BlockDevices`, `${name} DiscoveredVolumes`]);
+  // The risk check asks only which addresses come from DHCP.
+  const ofRisks = [
+    "config.ClusterMachineConfigStatusController",
+    "incident.ConfigRollbackController",
+    "risk.ClusterRiskStatusController",
+    "verification.ConfigVerificationController",
+  ].map((name) => `${name} AddressSpecs`);
   deepStrictEqual(
     readers.sort(),
     [
       ...ofInventory,
+      ...ofRisks,
       "config.ClusterMachineConfigStatusController LinkStatuses",
       "incident.ConfigRollbackController LinkStatuses",
       "cluster.ClusterMachineIdentityController NodeAddresses",
