@@ -7,11 +7,14 @@
  * @module
  */
 
+// @peculiar/x509 finds its implementations through decorators, which need this polyfill first.
+import "reflect-metadata";
+import { ExtendedKeyUsageExtension, X509Certificate } from "@peculiar/x509";
 import { CodedError } from "../../lib/base/errors.ts";
 import { isAddress } from "../../lib/lang/ip.ts";
 import { SecurityService } from "../../proto/gen/talos/security_pb.ts";
 import { createChannel, createClient } from "../../lib/rpc/client.ts";
-import { wrapTlsClient } from "../../lib/rpc/stream/tls.ts";
+import { type TlsStream, wrapTlsClient } from "../../lib/rpc/stream/tls.ts";
 import { issueMachineServerCertificate } from "../../talos/config/secrets/certificates.ts";
 import { caKindOf, type CertificateAndKey, createRequest } from "../../talos/config/secrets/pki.ts";
 import { backoffMs } from "../../lib/base/retry.ts";
@@ -145,6 +148,13 @@ async function askControlPlanes(
   return undefined;
 }
 
+/** In Deno, `keyUsage` of node:crypto does not list the extended usages. */
+function isTrustd({ peerCertificate }: TlsStream): boolean {
+  const certificate = peerCertificate && new X509Certificate(peerCertificate.toString());
+  return certificate?.getExtension(ExtendedKeyUsageExtension)?.usages.includes(TRUSTD_USAGE) ??
+    false;
+}
+
 /** Requests a certificate from the server's trustd. */
 async function askServer(
   boot: Boot,
@@ -161,8 +171,7 @@ async function askServer(
     dial: async (dialSignal) => {
       const stream = await dialFrom(boot, { host, port: TRUSTD_PORT }, dialSignal);
       const secured = await wrapTlsClient(stream, { ca: authorities, ...verifyHost(host) });
-      const isTrustd = secured.peerCertificate?.keyUsage?.includes(TRUSTD_USAGE);
-      if (isTrustd || !boot.config?.facts.checksTrustdUsage) return secured;
+      if (!boot.config?.facts.checksTrustdUsage || isTrustd(secured)) return secured;
       secured.close();
       throw new CodedError("unavailable", "the certificate lacks the extended key usage of trustd");
     },
