@@ -19,7 +19,7 @@ import { script } from "./ok.ts";
 import { findSection, getNotes, UNRELEASED, withAbsoluteLinks } from "./release/changelog.ts";
 import { runScript, runTool, withTempDir } from "./release/tool.ts";
 import { verifyRelease } from "./release/verify.ts";
-import { requireGreenShards } from "./test_shards.ts";
+import { readCommit, requireGreenShards } from "./test_shards.ts";
 import { ROOT } from "./tree.ts";
 
 /** The executable's lab, image, RPM package, first start and client. `.ci/run` has all tests. */
@@ -57,7 +57,7 @@ async function main(temporary: string): Promise<void> {
     options: { out: text, tag: text, "source-url": text, way: text },
   });
   const notes = chooseNotes(await Deno.readTextFile(join(ROOT, "CHANGELOG.md")), tag);
-  if (tag !== undefined) await requireGreenShards("release");
+  if (tag !== undefined) requireGreenShards("release", await readCommit());
   await runTool("jq", ["--version"]);
   await runWithOutput(script("check_released.ts", ...tag === undefined ? [] : ["--exact"]));
   const folder = resolve(out, "release");

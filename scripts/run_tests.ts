@@ -129,6 +129,13 @@ function parseArguments(args: readonly string[]): Options {
   if (shard !== undefined && selecting.length > 0) {
     throw new Error(`A shard selects its own tests: leave out ${selecting.join(" ")}`);
   }
+  // Otherwise a shard would be green although a missing tool had skipped its tests.
+  if (shard !== undefined && value("expected-skips") === undefined) {
+    throw new Error(`A shard must judge its skipped tests: run ".ci/run --shard=${shard.name}"`);
+  }
+  if (isSearch && Deno.env.has("BATUTA_SEED")) {
+    throw new Error("--search draws its own seed: leave it out to replay BATUTA_SEED");
+  }
   const usualTiers = isSearch ? "quick,ci,full" : targets.length === 0 ? "quick" : undefined;
   const tiers = shard?.tiers ?? (value("tier") ?? usualTiers)
     ?.split(",").map((name) => parseTier(name.trim(), "--tier"));
@@ -243,7 +250,9 @@ async function runJob(
   const read = (path: string): Promise<string> => Deno.readTextFile(path).catch(() => "");
   const output = await read(log);
   const reported = parseReport(await read(report)).suites.flatMap(({ cases }) => cases);
-  const cases = withExitCode(withExpectedSkips(reported, options.expectedSkips ?? [""]), code);
+  const { expectedSkips } = options;
+  const judged = expectedSkips ? withExpectedSkips(reported, expectedSkips) : reported;
+  const cases = withExitCode(judged, code);
   const totals = countTotals(cases);
   const seconds = (performance.now() - start) / 1000;
   if (options.flags.has("--verbose")) console.log(output);

@@ -56,3 +56,39 @@ for (const [what, module] of Object.entries(BROKEN)) {
     match(lastLine, /^0 passed, 1 failed$/);
   });
 }
+
+const REFUSED: Readonly<Record<string, RegExp>> = {
+  "--shard=full-1": /A shard must judge its skipped tests/,
+  "--shard=full-1 --filter=a": /A shard selects its own tests: leave out --filter=a/,
+  "BATUTA_SEED=7 --search": /--search draws its own seed/,
+};
+
+for (const [line, message] of Object.entries(REFUSED)) {
+  Deno.test(`run_tests.ts refuses ${line}`, async () => {
+    const command = [
+      "run",
+      "-A",
+      fileURLToPath(new URL("run_tests.ts", import.meta.url)),
+      "--list",
+    ];
+    const words = line.split(" ");
+    const { code, stderr } = await new Deno.Command("env", {
+      args: [
+        ...[
+          "-u",
+          "BATUTA_SEED",
+          "-u",
+          "BATUTA_SEEDS",
+          "-u",
+          "BATUTA_CHANGES",
+          "-u",
+          "BATUTA_STEPS",
+        ],
+        ...words.filter((word) => !word.startsWith("-")),
+        ...[Deno.execPath(), ...command, ...words.filter((word) => word.startsWith("-"))],
+      ],
+    }).output();
+    notStrictEqual(code, 0);
+    match(new TextDecoder().decode(stderr), message);
+  });
+}

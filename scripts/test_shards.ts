@@ -5,7 +5,7 @@
  *
  * Usage: `test_shards.ts full|release [--list] [--reports FOLDER]`. It exits with 0 if the folder has
  * a report without failures for each shard and for the static checks, all of the current commit.
- * `--list` prints the shards' names instead, for `.ci/run --shard NAME`.
+ * `--list` prints the shards' names instead, for `.ci/run --shard=NAME`.
  *
  * @module
  */
@@ -107,9 +107,8 @@ export function listProblems(report: Report | undefined, commit: string): string
   );
 }
 
-/** Throws with all problems, unless every shard of the run is green on the current commit. */
-export async function requireGreenShards(run: string, folder: string = REPORTS): Promise<void> {
-  const commit = await readCommit();
+/** Throws with all problems, unless every shard of the run is green on the commit. */
+export function requireGreenShards(run: string, commit: string, folder: string = REPORTS): void {
   const shards = planShards(run).map(({ name }) => name);
   const problems = [STATIC_CHECKS, ...shards].flatMap((name) => {
     const path = join(folder, `${name}.xml`);
@@ -119,7 +118,7 @@ export async function requireGreenShards(run: string, folder: string = REPORTS):
   if (problems.length > 0) {
     throw new Error(
       `The run "${run}" is not green on ${commit}, by the reports in ${folder}:\n` +
-        `${problems.join("")}Run ".ci/run --shard NAME"; ${shards[0]} includes the static checks`,
+        `${problems.join("")}Run ".ci/run --shard=NAME"; ${shards[0]} includes the static checks`,
     );
   }
   console.log(`The static checks and ${shards.join(", ")} are green on ${commit}`);
@@ -130,7 +129,7 @@ async function main(): Promise<void> {
     allowPositionals: true,
     options: { list: { type: "boolean" }, reports: { type: "string" } },
   });
-  if (!values.list) return await requireGreenShards(run, values.reports);
+  if (!values.list) return requireGreenShards(run, await readCommit(), values.reports);
   for (const { name } of planShards(run)) console.log(name);
 }
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, ok, rejects, throws } from "node:assert/strict";
+import { deepStrictEqual, ok, throws } from "node:assert/strict";
 import { withTempDir } from "./release/tool.ts";
 import type { Job } from "./test_jobs.ts";
-import { failedCase, type Report, type TestCase } from "./test_report.ts";
+import { failedCase, formatReport, type Report, type TestCase } from "./test_report.ts";
 import {
   divideJobs,
   findShard,
@@ -65,10 +65,14 @@ Deno.test("only a report of this very commit, with tests and without failures, i
   ]);
 });
 
-Deno.test("requireGreenShards() names the static checks and each shard without a report", () =>
-  withTempDir((folder) =>
-    rejects(
-      requireGreenShards("full", folder),
-      /static: there is no report\n {2}full-1: there is no report\n {2}full-2: /,
-    )
-  ));
+Deno.test("requireGreenShards() passes only with a report of the static checks and of each shard", () =>
+  withTempDir(async (folder) => {
+    const store = (name: string): Promise<void> =>
+      Deno.writeTextFile(`${folder}/${name}.xml`, formatReport(reportOf("c1", PASSED)));
+    const check = (): void => requireGreenShards("full", "c1", folder);
+    throws(check, /static: there is no report\n {2}full-1: there is no report\n {2}full-2: /);
+    for (const { name } of planShards("full")) await store(name);
+    throws(check, /:\n {2}static: there is no report\nRun "\.ci\/run --shard=NAME"/);
+    await store("static");
+    check();
+  }));
