@@ -13,7 +13,7 @@ import type { EtcdRecoverySpec } from "../../../proto/gen/batuta/recovery_pb.ts"
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
 import { describe, hasData, isVoting, type SurveyedMachine } from "./survey.ts";
-import { whyNoRestore } from "./unknown_talos.ts";
+import { whyNoRestore } from "./restore_refusal.ts";
 import { isQuorum } from "../../safety/etcd/quorum.ts";
 
 /** The facts that a request is validated against. */

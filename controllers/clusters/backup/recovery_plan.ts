@@ -31,7 +31,7 @@ import {
   type ReachableMachine,
   type SurveyedMachine,
 } from "./survey.ts";
-import { whyNoRestore } from "./unknown_talos.ts";
+import { whyNoRestore } from "./restore_refusal.ts";
 
 /** An action on machines during a recovery. */
 export type RecoveryAction =

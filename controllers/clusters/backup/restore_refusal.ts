@@ -2,7 +2,8 @@
 
 /**
  * Refuses to wipe etcd where the steps after the wipe are not known to work. They depend on how Talos
- * reports a control plane without data, which has changed between its minor versions.
+ * reports a control plane without data, which has changed between its minor versions, and on
+ * whether it then waits for a bootstrap.
  *
  * @module
  */
@@ -35,7 +36,7 @@ export function whyNoRestore(seen: readonly SurveyedMachine[]): string | undefin
   );
   if (manual !== undefined) {
     return `${manual.id} has the etcd flag initial-cluster, so it would not wait for the restored ` +
-      `data after its wipe: remove the flag from its config patch, or ${BY_HAND}`;
+      "data after its wipe: remove the flag from its config patch first";
   }
   const silent = reachable.find(({ state, talosVersion = "", hasMembershipStatus }) =>
     state === "data" && hasEtcdControllers(talosVersion) && !hasMembershipStatus
