@@ -76,7 +76,7 @@ Deno.test("whyConfigUnfit() names the setting that only the new version refuses"
   }
 });
 
-Deno.test("whyConfigUnfit() applies no rule to a version that nobody has read", () => {
+Deno.test("whyConfigUnfit() applies no rule to an unknown Talos minor", () => {
   strictEqual(whyConfigUnfit(UNCLEAN, { from: "1.14.9", to: "1.99.0" }), undefined);
 });
 
