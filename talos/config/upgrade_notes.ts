@@ -88,14 +88,6 @@ const NOTES: readonly Entry[] = [
   },
   {
     minor: 14,
-    change: "runs etcd with TLS 1.3 only, and etcd then does not start with cipher-suites",
-    advice: "Remove cipher-suites from cluster.etcd.extraArgs first.",
-    affects: (config) =>
-      isPresent(mainOf(config), "cluster.etcd.extraArgs.cipher-suites") &&
-      !isPresent(mainOf(config), "cluster.etcd.extraArgs.tls-min-version"),
-  },
-  {
-    minor: 14,
     change: "runs kube-apiserver with TLS 1.3 only, so tls-cipher-suites has no effect",
     advice: "Check that all clients support TLS 1.3.",
     affects: (config) =>

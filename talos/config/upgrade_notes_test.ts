@@ -40,9 +40,6 @@ const CASES: readonly (readonly [number, string, readonly string[], readonly str
   [14, "etcd 3.6", [mainOf("", "etcd: {image: 'etcd:v3.5.21'}")], [
     mainOf("", "etcd: {image: 'etcd:v3.6.1'}"),
   ]],
-  [14, "cipher-suites", [mainOf("", "etcd: {extraArgs: {cipher-suites: a}}")], [
-    mainOf("", "etcd: {extraArgs: {a: b}}"),
-  ]],
   [14, "tls-cipher-suites", [mainOf("", "apiServer: {extraArgs: {tls-cipher-suites: a}}")], []],
   [14, "FlexVolume", [mainOf("kubelet: {extraMounts: [{source: /usr/libexec/kubernetes}]}")], [
     mainOf("kubelet: {extraMounts: [{source: /var/a}]}"),

@@ -95,6 +95,15 @@ function whyLosesKernelArgs(
     : undefined;
 }
 
+/** Talos 1.14 begins to set these itself, except `cipher-suites`, which etcd refuses with TLS 1.3. */
+const ETCD_FLAGS_BEFORE_1_14: readonly string[] = [
+  "cipher-suites",
+  "feature-gates",
+  "listen-client-http-urls",
+  "tls-min-version",
+  "watch-progress-notify-interval",
+];
+
 /** Flags that Talos 1.14 accepts, and with which a component then does not start. */
 function whyStopsControlPlane(config: string, running: string, wanted: string): string | undefined {
   const hasFlag = (component: string, flag: string): boolean =>
@@ -105,6 +114,11 @@ function whyStopsControlPlane(config: string, running: string, wanted: string): 
   if (hasFlag("controllerManager", NODE_MASK_FLAG)) {
     return `kube-controller-manager does not start with --${NODE_MASK_FLAG} on Talos ${wanted}: ` +
       `rename the flag to ${NODE_MASK_FLAG}-ipv4 or -ipv6 in its config patch`;
+  }
+  const etcdFlag = ETCD_FLAGS_BEFORE_1_14.find((flag) => hasFlag("etcd", flag));
+  if (etcdFlag !== undefined) {
+    return `Talos ${wanted} does not start etcd with --${etcdFlag}: remove the flag from its ` +
+      "config patch";
   }
   return hasFlag("apiServer", "tls-min-version")
     ? `Talos ${wanted} does not start kube-apiserver with --tls-min-version: remove the flag from ` +

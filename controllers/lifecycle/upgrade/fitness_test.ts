@@ -93,6 +93,27 @@ Deno.test("whyConfigUnfit() refuses Talos 1.14 for an API server with --tls-min-
   strictEqual(whyConfigUnfit(config, { from: "1.13.1", to: "1.13.9" }), undefined);
 });
 
+Deno.test("whyConfigUnfit() refuses Talos 1.14 for flags with which etcd would not start", () => {
+  const why = (flag: string, from = "1.13.9", to = "1.14.9"): string | undefined =>
+    whyConfigUnfit(configOf([mainOf("", `${ENDPOINT}, etcd: {extraArgs: {${flag}: a}}`)]), {
+      from,
+      to,
+    });
+  for (
+    const flag of [
+      "cipher-suites",
+      "feature-gates",
+      "listen-client-http-urls",
+      "tls-min-version",
+      "watch-progress-notify-interval",
+    ]
+  ) {
+    match(why(flag) ?? "", new RegExp(`does not start etcd with --${flag}: remove the flag`));
+    strictEqual(why(flag, "1.12.9", "1.13.9"), undefined, flag);
+  }
+  strictEqual(why("election-timeout"), undefined);
+});
+
 Deno.test("whyConfigUnfit() knows that the installer of 1.13 needs an install section on metal", () => {
   const change = { from: "1.14.9", to: "1.13.9" };
   match(whyConfigUnfit(UNCLEAN, { ...change, isMetal: true }) ?? "", /machine.install/);
