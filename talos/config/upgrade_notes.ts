@@ -7,11 +7,11 @@
  * @module
  */
 
+import { byteLength } from "../../lib/lang/yaml/expansion.ts";
 import { isLowerVersion, talosMinor, versionOfImage } from "../../lib/lang/version.ts";
 import type { ConfigModel } from "./config_load.ts";
 import { MAIN_KIND } from "./schema/schema.ts";
 import {
-  byteLength,
   isPresent,
   isTrue,
   pick,

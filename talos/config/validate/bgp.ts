@@ -2,12 +2,12 @@
 
 /** Checks a BGPInstanceConfig. @module */
 
+import { byteLength } from "../../../lib/lang/yaml/expansion.ts";
 import { subnetContains } from "../../../lib/lang/ip.ts";
 import {
   addErrors,
   addProblem,
   addWarning,
-  byteLength,
   type Checks,
   firstProblem,
   isPresent,

@@ -118,11 +118,6 @@ export function isRepeated<T>(items: readonly T[], at: number): boolean {
   return items.indexOf(items[at] as T) < at;
 }
 
-/** The length of a text in bytes, as Talos counts it. */
-export function byteLength(text: string): number {
-  return new TextEncoder().encode(text).length;
-}
-
 /** Whether the value at a path is true. */
 export function isTrue(root: unknown, path: string): boolean {
   return pick(root, path) === true;

@@ -2,10 +2,10 @@
 
 /** Checks the files of an InlineDataVolumeConfig. @module */
 
+import { byteLength } from "../../../lib/lang/yaml/expansion.ts";
 import {
   addErrors,
   addProblem,
-  byteLength,
   type Checks,
   firstProblem,
   isTrue,

@@ -3,8 +3,9 @@
 /** Rules for paths, sizes and names that several kinds of documents share. @module */
 
 import { posix } from "node:path";
+import { byteLength } from "../../../lib/lang/yaml/expansion.ts";
 import { parseBytes } from "../schema/scalars.ts";
-import { byteLength, firstProblem, pickText, quote } from "./checks.ts";
+import { firstProblem, pickText, quote } from "./checks.ts";
 
 /** The highest ID of a user or a group. */
 export const MAX_ID = 4_294_967_294;

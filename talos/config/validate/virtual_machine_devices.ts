@@ -2,10 +2,10 @@
 
 /** Checks the disks, network interfaces and video device of a VirtualMachineConfig. @module */
 
+import { byteLength } from "../../../lib/lang/yaml/expansion.ts";
 import {
   addProblem,
   addWarning,
-  byteLength,
   type Checks,
   firstProblem,
   isPresent,
