@@ -8,7 +8,6 @@
 
 import {
   addError,
-  addErrors,
   addProblem,
   addWarning,
   type Checks,
@@ -42,13 +41,10 @@ export const CONTAINER_CHECKS: Readonly<Record<string, DocumentCheck>> = {
     checkLimits(checks, value);
     checkLifecycle(checks, value);
     for (const field of ["uid", "gid"]) {
-      const id = pickNumber(value, `runAs.${field}`);
+      const path = `runAs.${field}`;
+      const id = pickNumber(value, path);
       const max = checks.minor >= 15 ? MAX_ID : 2 ** 31 - 1;
-      addErrors(
-        checks,
-        [id < 0, `runAs.${field}`, `runAs.${field} must be non-negative, got ${id}`],
-        [id > max, `runAs.${field}`, `runAs.${field} must be at most ${max}, got ${id}`],
-      );
+      if (id > max) addError(checks, `${path} must be at most ${max}, got ${id}`, path);
     }
   },
 };

@@ -118,13 +118,9 @@ export const KUBERNETES_CHECKS: Readonly<Record<string, DocumentCheck>> = {
   KubeServiceAccountConfig: (checks, value) => {
     const key = pickText(value, "issuer.privateKey");
     const path = "issuer.privateKey";
-    if (key === "") addError(checks, "service issuer private key is required", path);
-    else {addProblem(
-        checks,
-        privateKeyProblem(key),
-        path,
-        "service issuer private key is invalid: ",
-      );}
+    const what = "service issuer private key";
+    if (key === "") addError(checks, `${what} is required`, path);
+    else addProblem(checks, privateKeyProblem(key), path, `${what} is invalid: `);
     if (pickText(value, "issuer.issuerURL") === "") {
       addError(checks, "service issuer URL is required", "issuer.issuerURL");
     }
