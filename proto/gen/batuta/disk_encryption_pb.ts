@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/disk_encryption.proto.
  */
 export const file_batuta_disk_encryption: GenFile = /*@__PURE__*/
-  fileDesc("ChxiYXR1dGEvZGlza19lbmNyeXB0aW9uLnByb3RvEgZiYXR1dGEiKAoVR2V0UmVjb3ZlcnlLZXlSZXF1ZXN0Eg8KB2NsdXN0ZXIYASABKAkiKwoTR2V0UmVjb3ZlcnlLZXlSZXBseRIUCgxyZWNvdmVyeV9rZXkYASABKAkiIAoOS01TUm9vdEtleVNwZWMSDgoGc2VjcmV0GAEgASgMIlIKDUtNU1N0YXR1c1NwZWMSEAoIZW5kcG9pbnQYASABKAkSDwoHcHJvYmxlbRgCIAEoCRIeChZhc3N1bWVfaW5zdGFsbGVyX2pvaW5zGAMgASgIIjUKEkNsdXN0ZXJEaXNrS2V5U3BlYxIOCgZrZXlfaWQYASABKAkSDwoHZGVsZXRlZBgCIAEoCCIlChJEZWxldGVkRGlza0tleVNwZWMSDwoHY2x1c3RlchgBIAEoCSIuCg5LTVNSZWZ1c2FsU3BlYxIOCgZyZWFzb24YASABKAkSDAoEYm9vdBgCIAEoCTJlChVEaXNrRW5jcnlwdGlvblNlcnZpY2USTAoOR2V0UmVjb3ZlcnlLZXkSHS5iYXR1dGEuR2V0UmVjb3ZlcnlLZXlSZXF1ZXN0GhsuYmF0dXRhLkdldFJlY292ZXJ5S2V5UmVwbHliBnByb3RvMw");
+  fileDesc("ChxiYXR1dGEvZGlza19lbmNyeXB0aW9uLnByb3RvEgZiYXR1dGEiKAoVR2V0UmVjb3ZlcnlLZXlSZXF1ZXN0Eg8KB2NsdXN0ZXIYASABKAkiKwoTR2V0UmVjb3ZlcnlLZXlSZXBseRIUCgxyZWNvdmVyeV9rZXkYASABKAkiIAoOS01TUm9vdEtleVNwZWMSDgoGc2VjcmV0GAEgASgMInAKDUtNU1N0YXR1c1NwZWMSEAoIZW5kcG9pbnQYASABKAkSDwoHcHJvYmxlbRgCIAEoCRIeChZhc3N1bWVfaW5zdGFsbGVyX2pvaW5zGAMgASgIEhwKFG5lZWRzX3BsYWludGV4dF9qb2luGAQgASgIIjUKEkNsdXN0ZXJEaXNrS2V5U3BlYxIOCgZrZXlfaWQYASABKAkSDwoHZGVsZXRlZBgCIAEoCCIlChJEZWxldGVkRGlza0tleVNwZWMSDwoHY2x1c3RlchgBIAEoCSIuCg5LTVNSZWZ1c2FsU3BlYxIOCgZyZWFzb24YASABKAkSDAoEYm9vdBgCIAEoCTJlChVEaXNrRW5jcnlwdGlvblNlcnZpY2USTAoOR2V0UmVjb3ZlcnlLZXkSHS5iYXR1dGEuR2V0UmVjb3ZlcnlLZXlSZXF1ZXN0GhsuYmF0dXRhLkdldFJlY292ZXJ5S2V5UmVwbHliBnByb3RvMw");
 
 /**
  * @generated from message batuta.GetRecoveryKeyRequest
@@ -99,6 +99,13 @@ export type KMSStatusSpec = Message<"batuta.KMSStatusSpec"> & {
    * @generated from field: bool assume_installer_joins = 3;
    */
   assumeInstallerJoins: boolean;
+
+  /**
+   * Machines do not trust the join URL's certificate while their disks are locked.
+   *
+   * @generated from field: bool needs_plaintext_join = 4;
+   */
+  needsPlaintextJoin: boolean;
 };
 
 /**
