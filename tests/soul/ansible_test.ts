@@ -24,6 +24,7 @@ const TASKS = `
 - {name: edit, module: ansible.builtin.lineinfile, params: {path: "\${ input.file }", line: Grüße}}
 - {module: ansible.builtin.lineinfile, params: {path: "\${ input.file }.old", line: "vault:a/b#c"}}
 - {module: ansible.builtin.lineinfile, params: {path: "\${ input.file }.new", line: "vault:a/b#c", create: true}}
+- {module: ansible.builtin.replace, params: {path: "\${ input.file }.kept", regexp: a=1, replace: a=2}}
 - {name: spy, module: my.tools.old, register: spy, params: {word: "vault:a/b#c"}}
 - {module: core.debug.print, params: {spy: "\${ register.spy.leaks } \${ register.spy.root }"}}
 - module: core.debug.print
@@ -48,6 +49,7 @@ Deno.test("Ansible's modules check, apply and fail like core modules (needs ansi
   writeFiles(folder.at("."), {
     "file": "one\n",
     "file.old": "",
+    "file.kept": "a=1 marked-by-an-earlier-run\n",
     "secrets": "a/b: {c: marked-4711}",
     "part/destiny.yml":
       "name: part\nansible_collections: [my.tools]\ninput: {file: {type: string}}",
@@ -57,7 +59,7 @@ Deno.test("Ansible's modules check, apply and fail like core modules (needs ansi
     "ansible_collections/my/tools/plugins/modules/spy.py": SPY,
     "ansible_collections/my/tools/plugins/module_utils/names.py": "WORD = 'word'",
   });
-  await folder.sh("chmod 644 file file.old");
+  await folder.sh("chmod 644 file file.old file.kept");
   const apply = async (expected: number, ...flags: string[]) => {
     const { code, stdout, stderr } = await runProgram(
       [

@@ -265,3 +265,25 @@ Deno.test(
     strictEqual(site.read("out"), "seen\n");
   },
 );
+
+Deno.test(
+  "no diff shows a secret that an edit has kept from an old line (needs ansible-core)",
+  NEEDS_ANSIBLE,
+  async () => {
+    using site = openRoleSite({
+      [TASKS]: `
+- replace: {path: "{{ web_root }}/old", regexp: a=1, replace: a=2}
+- lineinfile: {path: "{{ web_root }}/old", regexp: "b=1(.*)", line: 'b=2\\1', backrefs: true}
+- replace: {path: "{{ web_root }}/old", regexp: "^b=2(.*)", replace: 'b=2\\1\\nd\\1'}
+- lineinfile: {path: "{{ web_root }}/old", regexp: a=, state: absent}
+- copy: {dest: "{{ web_root }}/new", content: "c=1\\n", mode: "0644"}
+- replace: {path: "{{ web_root }}/new", regexp: c=1, replace: c=2}`,
+    });
+    Deno.writeTextFileSync(site.at("old"), "a=1 hush\nb=1 hush\n");
+    Deno.chmodSync(site.at("old"), 0o644);
+    const said = await site.apply(0, {});
+    doesNotMatch(said, /hush/);
+    match(said, /-c=1\n *\+c=2\n/);
+    strictEqual(site.read("old"), "b=2 hush\nd hush\n");
+  },
+);

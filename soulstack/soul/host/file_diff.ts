@@ -8,9 +8,16 @@
  */
 
 import { REDACTED } from "../../../lib/base/redact.ts";
+import { shortNameOf } from "../../destiny/modules/ansible_actions.ts";
 import { bytesOf, sizeOf } from "./disk.ts";
 import { type Host, withoutCredentials } from "./host.ts";
-import { type Change, classifyLines, type LineTest, MAX_DIFF_BYTES } from "./public_lines.ts";
+import {
+  type Change,
+  classifyLines,
+  type LineTest,
+  MAX_DIFF_BYTES,
+  type Origin,
+} from "./public_lines.ts";
 
 /** Limits the diff, whose computing time is quadratic in the number of changed lines. */
 const MAX_CHANGED_LINES = 1000;
@@ -39,9 +46,14 @@ function withoutPrivateLines(lines: readonly string[], isPublic: LineTest): stri
   });
 }
 
+/** Returns how an Ansible module with these parameters makes the new lines of its file. */
+export function originOfModule(module: string, params: readonly string[]): Origin {
+  const substitutes = shortNameOf(module) === "replace" || params.includes("backrefs");
+  return { kind: substitutes ? "substitution" : "edit" };
+}
+
 /** Returns the diff of a change that Ansible has made or checked, and records its lines. */
-export async function describeEdit(host: Host, edit: Omit<Change, "origin">): Promise<string> {
-  const change: Change = { ...edit, origin: { kind: "edit" } };
+export async function describeEdit(host: Host, change: Change): Promise<string> {
   const { isPublic, record } = await classifyLines(host, change);
   await record();
   return await describeDifference(change, isPublic);

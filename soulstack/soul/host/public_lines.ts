@@ -29,6 +29,8 @@ export type Origin =
   | { readonly kind: "task" }
   /** The task changes the old content, and names the lines of `text`. */
   | { readonly kind: "edit"; readonly text?: string | undefined }
+  /** The task changes parts of lines, so a new line may have text of any old one. */
+  | { readonly kind: "substitution" }
   | { readonly kind: "copy"; readonly path: string; readonly source: Version };
 
 export interface Change {
@@ -113,7 +115,9 @@ export async function classifyLines(host: Host, change: Change): Promise<PublicL
     : await findPublic(host, path, before);
   const named = new Set(origin.kind === "edit" ? origin.text?.split(/\r?\n/) : []);
   const isCopied = origin.kind === "copy" && await findPublic(host, origin.path, origin.source);
+  const isFromPublic = origin.kind === "substitution" && old?.values().every(wasPublic) === true;
   const isGiven: LineTest = (line) => {
+    if (origin.kind === "substitution") return isFromPublic;
     if (origin.kind === "edit") return named.has(line) || old?.has(line) === false;
     return lines.has(line) && (!isCopied || isCopied(line));
   };

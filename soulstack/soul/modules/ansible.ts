@@ -8,9 +8,10 @@ import { lastLines } from "../../destiny/modules/output_streams.ts";
 import { AnsibleRunner, type ModuleExit } from "../backends/ansible.ts";
 import { findOnDisk } from "../host/disk.ts";
 import { failure, unpredictable } from "../host/failure.ts";
-import { describeEdit } from "../host/file_diff.ts";
+import { describeEdit, originOfModule } from "../host/file_diff.ts";
 import { checkFailureIsReal, type Host, withoutCredentials } from "../host/host.ts";
 import type { Module, Params, Plan } from "../host/plan.ts";
+import type { Origin } from "../host/public_lines.ts";
 import { type Args, secretModeOf } from "./ansible_secrets.ts";
 
 /** Fields that repeat the parameters or whole files, or that are the status of every task. */
@@ -59,6 +60,7 @@ async function diffOf(
   diff: JsonValue | undefined,
   path: unknown,
   oldMode: number | undefined,
+  origin: Origin,
 ): Promise<string> {
   const { before, after } = Object([diff].flat()[0]);
   const mode = modeOf(path);
@@ -73,6 +75,7 @@ async function diffOf(
     path: String(path),
     before: version(before),
     after: version(after),
+    origin,
   });
 }
 
@@ -119,7 +122,7 @@ async function runModule(
   const step = {
     summary: `run ${module}${message && `: ${message}`}`,
     hasSideEffects: true,
-    diff: () => diffOf(host, told.diff, path, oldMode),
+    diff: () => diffOf(host, told.diff, path, oldMode, originOfModule(module, Object.keys(args))),
     act() {},
   };
   return { steps: told.changed ? [step] : [], result };

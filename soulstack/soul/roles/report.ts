@@ -5,9 +5,10 @@
 import { describeRoleTask, NOT_BEGUN, type RoleTask } from "../../destiny/modules/ansible_role.ts";
 import { lastLines } from "../../destiny/modules/output_streams.ts";
 import { failure, unpredictable } from "../host/failure.ts";
-import { describeEdit } from "../host/file_diff.ts";
+import { describeEdit, originOfModule } from "../host/file_diff.ts";
 import { checkFailureIsReal, type Host, withoutCredentials } from "../host/host.ts";
 import type { Plan, Step } from "../host/plan.ts";
+import type { Origin } from "../host/public_lines.ts";
 import type { FileChange, ResultEvent, RoleEvent, RoleExit } from "./events.ts";
 
 const SHOWN_LINES = 12;
@@ -28,6 +29,8 @@ export class RoleReport {
   #outputLength = 0;
   #hasChanged = false;
   #hasEnded = false;
+  /** How the running task makes the new lines of a file. */
+  #origin: Origin = { kind: "edit" };
   /** Whether the running task has begun a module or command, and whether such a task has failed. */
   #isActing = false;
   #isInDoubt = false;
@@ -43,7 +46,10 @@ export class RoleReport {
   /** `isRefused` says that the agent has stopped the role before this event. */
   async record(event: RoleEvent, isRefused: boolean): Promise<void> {
     if (event.kind === "result" && isRefused) this.#refusedAt ??= event;
-    if (event.kind === "start") this.#running = event.name;
+    if (event.kind === "start") {
+      this.#running = event.name;
+      this.#origin = originOfModule(event.use.action, event.params);
+    }
     if (event.kind === "act") this.#isActing = true;
     if (event.kind === "diff") await this.#addDiff(event);
     if (event.kind === "result") this.#addResult(event);
@@ -155,6 +161,7 @@ export class RoleReport {
       path,
       before: version(before),
       after: version(after),
+      origin: this.#origin,
     });
   }
 }
