@@ -40,8 +40,14 @@ function findReadableSecret(module: string, args: Args): string | undefined {
   }
   const storesUrl = module === "ansible.builtin.git" && typeof dest === "string" &&
     URL_WITH_CREDENTIALS.test(String(args.repo ?? args.name));
-  if (!storesUrl || umask !== null || isPrivate(join(dest, ".git"))) return undefined;
-  return 'use core.git.pulled, or set umask: "0077" for a new clone, or "0022" if every user may read its URL';
+  if (!storesUrl || isPrivate(join(dest, ".git"))) return undefined;
+  // Git keeps the mode of an existing configuration, whatever the umask.
+  const isNew = findOnDisk(realPathOf(join(dest, ".git"))) === undefined;
+  if (umask !== null && (isNew || (parseInt(String(umask), 8) & 0o004) === 0)) return undefined;
+  const narrowing = isNew
+    ? 'set umask: "0077"'
+    : 'first give .git mode: "0700" with core.directory.present';
+  return `use core.git.pulled, or ${narrowing}, or set umask: "0022" if every user may read its URL`;
 }
 
 /**

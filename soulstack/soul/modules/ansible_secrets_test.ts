@@ -19,6 +19,7 @@ Deno.test("an Ansible module that would leave its secret readable is refused, wi
   const refused: [string, Args, RegExp][] = [
     ["git", { repo: REPO, dest: folder.at("new") }, /core\.git\.pulled.*umask/],
     ["git", { name: REPO, dest: folder.at("old") }, /core\.git\.pulled/],
+    ["git", { repo: REPO, dest: folder.at("old"), umask: "0077" }, /\.git mode: "0700"/],
     ["cron", { job: "key", cron_file: folder.at("jobs") }, /core\.cron\.present/],
     ["cron", { job: "key", cron_file: "no-such-file" }, /core\.cron\.present/],
     ["apt_repository", { repo: `deb ${REPO} a b` }, /core\.repo\.present.*mode/],
@@ -33,11 +34,12 @@ Deno.test("an Ansible module that would leave its secret readable is refused, wi
 
 Deno.test("an Ansible module runs if it stores no secret, stores it privately, or names a mode", async () => {
   using folder = openFolder();
-  await folder.sh("mkdir -p old/.git; touch jobs; chmod go= jobs old/.git");
+  await folder.sh("mkdir -p old/.git open/.git; touch jobs; chmod go= jobs old/.git");
   const dest = folder.at("new");
   const allowed: [string, Args][] = [
     ["git", { repo: REPO, dest, umask: "0027" }],
     ["git", { repo: REPO, dest: folder.at("old") }],
+    ["git", { repo: REPO, dest: folder.at("open"), umask: "0022" }],
     ["git", { repo: REPO, clone: false, update: false }],
     ["git", { repo: "ssh://git@example.org/a.git", dest }],
     ["git", { repo: "git@example.org:a.git", dest }],
