@@ -116,6 +116,15 @@ stackTest("schedules of several operators", async (stack, t) => {
     });
     assert.equal(command, "backup --password=REDACTED /srv");
     assert.equal((await dev("cadence.get", { cadence_id })).command, undefined);
+    const edit = (key: string, cmd: string) =>
+      admin("cadence.update", { cadence_id, [key]: { cmd } });
+    for (const key of ["input_changes", "input"]) {
+      await assert.rejects(edit(key, `${command} /data`), /give each secret again/);
+    }
+    // A command without a secret may have that word.
+    for (const cmd of ["true", "grep REDACTED /a", "grep REDACTED /b"]) {
+      assert.equal((await edit("input_changes", cmd)).command, cmd);
+    }
   });
 
   await t.step("a host lists the readable runs, with its drift", async () => {

@@ -8,6 +8,7 @@ import type { Value, ValueMap } from "../../../lib/lang/template/values.ts";
 import { fillIn } from "../../destiny/input/merge.ts";
 import { fieldOf, mapOf, textsOf, toJson } from "../../destiny/value.ts";
 import { findScope } from "../access/permission.ts";
+import { subjectOf } from "../errands/output_mask.ts";
 import { problem } from "../problem.ts";
 import { valuesOf } from "../runs/input.ts";
 import { editVersion, versionOf } from "../runs/versions.ts";
@@ -158,6 +159,16 @@ function withChanges(input: Input, changes: Input = {}): Input {
   return toJson(Object.fromEntries(entries.filter(([name]) => changes[name] !== null))) as Input;
 }
 
+function hasMask(value: unknown): boolean {
+  return JSON.stringify(value).includes(REDACTED);
+}
+
+/** Whether the API shows the input or the command of a cadence with a mask in place of a secret. */
+function isShownMasked({ input, recipe: { module } }: Cadence, params: Input): boolean {
+  if (module === undefined) return hasMask(input);
+  return !hasMask(params) && hasMask(subjectOf({ module, params, timeoutSeconds: 0 }));
+}
+
 function applyChanges(call: Call, before: Cadence, current: Editable, changes: Changes): Editable {
   const { fields, input, inputChanges, version } = changes;
   const { schedule_kind, interval_seconds, cron_expr, time_zone, ...others } = fields;
@@ -176,10 +187,14 @@ function applyChanges(call: Call, before: Cadence, current: Editable, changes: C
       });
     },
   );
-  const hasMask = (of: object | null) => JSON.stringify(of).includes(REDACTED);
+  const isMasked = isShownMasked(before, current.input);
+  // A mask inside a text, such as a command, keeps no secret.
+  const isNewMask = (text: string) =>
+    text === REDACTED ||
+    isMasked && text.includes(REDACTED) && !textsOf(valuesOf(current.input)).includes(text);
   const isLost = input
-    ? hasMask(input) && hasMask(before.input)
-    : inputChanges && textsOf(mapOf(edited["input"])).includes(REDACTED);
+    ? hasMask(input) && isMasked
+    : inputChanges && textsOf(mapOf(edited["input"])).some(isNewMask);
   if (!isLost) return asEditable(edited);
   throw problem(
     "validation-failed",
