@@ -49,7 +49,7 @@ export function EditScheduleScreen({ params: [id = ""] }: { params: readonly str
       title="Edit schedule"
       crumbs={[SCHEDULES, { label: remote.value?.name ?? "Schedule", to: path`/schedules/${id}` }]}
       summary={remote.value &&
-        `Its jobs run as ${remote.value.run_as_aid}. If you change the action, the input or the targets, they run with your permissions.`}
+        `Its jobs run as ${remote.value.run_as_aid}. Saving any change can make them run with your permissions, on all matching targets that these cover.`}
       help={HELP}
     >
       <Fetched of={remote} what="this schedule">
