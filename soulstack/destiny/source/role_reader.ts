@@ -222,10 +222,10 @@ export class RoleReader {
       } else if (["import_tasks", "include_tasks", "include"].includes(action)) {
         const name = (node.get("file") ?? node).written;
         if (!hasJinja(name)) this.#readTaskFile(join(dirname(task.place.file), name), inner);
-      } else {this.#checkCollection(collectionOf(key), node, {
-          ...context,
-          isCertain: context.isLoaded === true,
-        });}
+      } else {
+        const isCertain = context.isLoaded === true;
+        this.#checkCollection(collectionOf(key), node, { ...context, isCertain });
+      }
     }
   }
 

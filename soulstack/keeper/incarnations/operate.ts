@@ -87,8 +87,9 @@ export async function buildRequestedSpec(
 }
 
 /**
- * A partial run stores neither state nor input, so its hosts differ from them if the run would have
- * changed them. In a service without `converge`, nothing but its other scenarios can end drift.
+ * A partial run stores no state, and its input only if it skips nothing but offline hosts. So some
+ * hosts differ from what is stored if the run changes either. In a service without `converge`,
+ * nothing but its other scenarios can end drift.
  * `incarnation` is absent for the run that creates it.
  */
 export async function optionsOf(

@@ -104,7 +104,7 @@ async function markDrift(
   // With drift of several causes, no single scenario but a converging one repairs all of it.
   await sql`
     update incarnations set drift = case when drift is null or drift ->> 'scenario' = ${scenario}
-      then ${jsonb(sql, { apply_id, scenario, ...details })} 
+      then ${jsonb(sql, { apply_id, scenario, ...details })}
       else drift - 'scenario' || ${jsonb(sql, details.skipped_hosts ? details : {})} end
     where name = ${incarnation}`;
 }
