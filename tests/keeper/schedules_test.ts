@@ -105,6 +105,14 @@ stackTest("schedules of several operators", async (stack, t) => {
     assert.deepEqual(await runJob("renamed"), ["mine succeeded", "other succeeded"]);
   });
 
+  await t.step("a new name or timing does not extend a schedule beyond its scope", async () => {
+    const own = { ...CONVERGE, name: "own", target: { all: true } };
+    const { cadence_id } = await dev("cadence.create", own);
+    await admin("cadence.update", { cadence_id, name: "of-dev", interval_seconds: 7200 });
+    assert.deepEqual(await runJob("of-dev"), ["mine succeeded"]);
+    assert.equal((await admin("cadence.update", { cadence_id, input: {} })).run_as_aid, "admin");
+  });
+
   await t.step("a command is shown masked, and only to those who cover its hosts", async () => {
     const { cadence_id, command } = await admin("cadence.create", {
       ...DAILY,

@@ -25,7 +25,13 @@ import {
   withoutTargets,
 } from "../voyages/targets.ts";
 import { checkTiming, nextDue, type Timing } from "../voyages/timing.ts";
-import { describeCadence, getCadence, openInput, visibleInputOf } from "./cadence_view.ts";
+import {
+  describeCadence,
+  getCadence,
+  isScoped,
+  openInput,
+  visibleInputOf,
+} from "./cadence_view.ts";
 import { type Call, inserted } from "./operation.ts";
 import { toRecipe } from "./recipe.ts";
 
@@ -227,7 +233,10 @@ async function keepsOwner(
     );
   }
   const { start } = RIGHTS[before.recipe.kind];
-  if (findScope(caller.permissions, start) === "everywhere") return hasSecrets;
+  if (findScope(caller.permissions, start) === "everywhere") {
+    // Taking over would add the targets outside the owner's scope.
+    return hasSecrets || !isRedefined && await isScoped(call, before);
+  }
   const isHarmless = isOnly("name", "enabled") || changed.has("target");
   if (isHarmless || await coversTargets(sql, caller, "start", before)) return !isRedefined;
   throw problem(

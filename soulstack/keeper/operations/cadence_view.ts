@@ -51,19 +51,24 @@ export async function visibleInputOf(call: Call, cadence: Cadence): Promise<Cade
   return mayRead && module ? { cmd: subjectOf({ module, params, timeoutSeconds: 0 }) } : null;
 }
 
+/** Whether the scope of its owner's permission limits the targets of a cadence. */
+export async function isScoped({ sql }: Call, { recipe, run_as }: Cadence): Promise<boolean> {
+  const owner = await findCaller(sql, run_as);
+  const scope = findScope(owner?.permissions ?? [], RIGHTS[recipe.kind].start);
+  return scope !== undefined && scope !== "everywhere";
+}
+
 export async function describeCadence(call: Call, cadence: Cadence): Promise<object> {
-  const { recipe, run_as } = cadence;
+  const { recipe } = cadence;
   // One damaged row must not hide the list, or keep its schedule from being paused.
   const input = await visibleInputOf(call, cadence).catch((error) =>
     codeOf(error) === "dataLoss" ? null : Promise.reject(error)
   );
-  const owner = await findCaller(call.sql, run_as);
-  const scope = findScope(owner?.permissions ?? [], RIGHTS[recipe.kind].start);
   const command = recipe.kind === "command" ? input?.cmd : undefined;
   return flatten({
     ...cadence,
     ...command === undefined ? { input } : { input: null, command },
-    is_scoped: scope !== undefined && scope !== "everywhere",
+    is_scoped: await isScoped(call, cadence),
     removed_targets: await listRemovedTargets(call.sql, recipe),
   });
 }
