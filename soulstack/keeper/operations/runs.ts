@@ -10,6 +10,7 @@
 import * as z from "zod";
 import { cancelRun } from "../incarnations/operate.ts";
 import { openOutput } from "../ledger/task_output.ts";
+import { driftOfRun } from "../runs/drift_report.ts";
 import { DRIFT_RESULTS } from "../store/incarnations.ts";
 import {
   APPLY_ID,
@@ -220,9 +221,8 @@ function selectFiltered(
   const { sort = "started_at", sort_dir = "desc" } = input;
   return call.sql`${selectRuns(call, false)}
     and ${filters(call.sql, { "r.status": status, "r.service": service, incarnation, kind })}
-    and (${!input.drift} or kind = 'drift' and result is not null and ${input.drift ?? ""} = case
-      when result ->> 'drifted' <> '0' then 'drifted'
-      when r.status = 'success' and result ->> 'unsupported' = '0' then 'clean' else 'unchecked' end)
+    and (${!input.drift} or kind = 'drift' and result is not null
+      and ${input.drift ?? ""} = ${driftOfRun(call.sql)})
     and started_at >= ${started_after ?? "-infinity"}::text::timestamptz
     and started_at <= ${started_before ?? "infinity"}::text::timestamptz
     and (${contains(call.sql, ["incarnation", "scenario", "r.service", "started_by"], q)}

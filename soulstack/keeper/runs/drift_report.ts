@@ -2,6 +2,7 @@
 
 /** Evaluates the task results of a drift check, and records them in the incarnation. @module */
 
+import type postgres from "postgres";
 import type { TaskResult } from "../ledger/ledger.ts";
 import { writeAudit } from "../store/audit.ts";
 import type { Queries } from "../store/database.ts";
@@ -52,6 +53,12 @@ export async function readDriftReport(sql: Queries, run: string): Promise<DriftR
 /** Records that a drift check could not be made. Drift that is already known stays. */
 export async function markUnchecked(sql: Queries, incarnation: string): Promise<void> {
   await sql`update incarnations set drift_check = 'unchecked' where name = ${incarnation}`;
+}
+
+/** Returns the SQL for the `DriftResult` of a row of `runs r` that is an ended drift check. */
+export function driftOfRun(sql: Queries): postgres.Fragment {
+  return sql`case when r.result ->> 'drifted' <> '0' then 'drifted'
+    when r.status = 'success' and r.result ->> 'unsupported' = '0' then 'clean' else 'unchecked' end`;
 }
 
 /** Records that an incarnation has nothing to check: its service has no scenario `converge`. */

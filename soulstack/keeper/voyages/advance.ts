@@ -12,7 +12,7 @@
 import { CodedError } from "../../../lib/base/errors.ts";
 import { CHANNELS } from "../cluster/channels.ts";
 import type { Fleet } from "../fleet.ts";
-import { markUncheckable, markUnchecked } from "../runs/drift_report.ts";
+import { driftOfRun, markUncheckable, markUnchecked } from "../runs/drift_report.ts";
 import { writeAudit } from "../store/audit.ts";
 import type { Queries } from "../store/database.ts";
 import type { DriftResult } from "../store/incarnations.ts";
@@ -51,10 +51,7 @@ async function collectResults(sql: Queries, { voyage_id, recipe }: Voyage): Prom
           where run = apply_id and status = 'failed' and (
             passage is null and failed_plan_index is null or passage = 0 and attempt = 0)) then 'skipped'
         else 'failed' end,
-      drift = case when r.kind <> 'drift' then null
-        when result ->> 'drifted' <> '0' then 'drifted'
-        when r.status = 'success' and result ->> 'unsupported' = '0' then 'clean'
-        else 'unchecked' end,
+      drift = case when r.kind = 'drift' then ${driftOfRun(sql)} end,
       message = nullif(concat_ws('. ', case when r.error is not null then r.error
         when r.is_partial then 'The run left out hosts or tasks, so the state was not changed'
         when r.kind = 'drift' and result ->> 'drifted' <> '0'
