@@ -185,9 +185,10 @@ async function operate(ask: Ask, name: string, sid: string, stack: Stack): Promi
   ]);
   assert.deepEqual(await column(ask("soul.list", { incarnation: name }), "sid"), [sid]);
   assert.equal((await ask("soul.list", { incarnation: "other" })).total, 0);
+  const { items: scenarios } = await ask("incarnation.scenarios", { name });
   assert.deepEqual(
-    await column(ask("incarnation.scenarios", { name }), "input_schema"),
-    await column(ask("service.scenarios", { name }), "input_schema"),
+    scenarios.map(({ reusable_input: _input, input_version: _version, ...rest }: Reply) => rest),
+    (await ask("service.scenarios", { name })).items,
   );
   const grid = await ask("run.grid", { name, apply_id });
   assert.deepEqual(grid.tasks.map((task: Reply) => task.name), ["Write", "Linger"]);

@@ -20,6 +20,7 @@ stackTest("the surroundings of a role on a Keeper", async (stack, t) => {
   const fn = async () => {
     const { fleet, url } = await stack.startKeeper("a", TIMINGS);
     Deno.env.set("SOUL_PLUGIN_CACHE", `${stack.folder}/cache`);
+    stack.defer(() => Deno.env.delete("SOUL_PLUGIN_CACHE"));
     await addHost(stack, fleet, "a.test");
     const apply = async (name: string, content: string): Promise<string> => {
       const tasks = [{ module: "core.ansible.role", params: { name: "web" } }];
