@@ -24,7 +24,7 @@ import {
   SignIn,
   User,
 } from "./auth/accounts.ts";
-import { SamlLabelRule } from "./auth/saml_label_rule.ts";
+import { IdentityLabelRule, SamlLabelRule } from "./auth/label_rule.ts";
 import { TokenExchangeRule } from "./auth/token_exchange_rule.ts";
 import { ClusterPermission, CurrentUser, Permission } from "./auth/current_user.ts";
 import { UNWRITTEN_AUTH } from "./auth/unwritten.ts";
@@ -206,12 +206,14 @@ import { TalosConfig, TalosSession, TalosSessionStatus } from "./talos/talos_ses
 import { STAGED_UPGRADE_TYPES } from "./staged_upgrades/catalogue.ts";
 import { MachineObservation } from "./config/machine_observation.ts";
 import { TalosRelease } from "./talos/talos_release.ts";
+import { ClusterConfigVersionContract } from "./cluster/contract.ts";
 
 /** All declared types, grouped by area. Cached Talos types come last. */
 export const CATALOGUE: readonly ResourceType[] = [
   Cluster,
   ClusterBootstrapStatus,
   ClusterConfigVersion,
+  ClusterConfigVersionContract,
   ClusterEndpoint,
   ClusterMachine,
   ClusterMachineIdentity,
@@ -363,6 +365,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   TalosUpgradeStatus,
   AccessPolicy,
   OrphanedAccess,
+  IdentityLabelRule,
   SamlLabelRule,
   TokenExchangeRule,
   Identity,

@@ -105,7 +105,7 @@ export const ANNOTATION_MANIFEST_STEP = "batuta.altlinux.org/manifest-step";
 
 // Accounts and the server.
 
-/** On a User whose role a SAMLLabelRule has raised: the role without the rules. @status */
+/** On a User whose role a label rule has raised: the role without the rules. @status */
 export const ANNOTATION_BASE_ROLE = "batuta.altlinux.org/base-role";
 /** On the SysVersion: the URL of the server's source code. @status */
 export const ANNOTATION_SOURCE_URL = "batuta.altlinux.org/source-url";
@@ -192,6 +192,14 @@ export const ANNOTATION_CLUSTER_LOCKED = "omni.sidero.dev/cluster-locked";
 export const ANNOTATION_IMPORT_IN_PROGRESS = "omni.sidero.dev/cluster-import-is-in-progress";
 /** On a Cluster that is being imported: its version contract, such as `v1.11`. @setting */
 export const ANNOTATION_VERSION_CONTRACT = "batuta.altlinux.org/version-contract";
+/** On a Cluster that `omnictl` imports: the Talos version with which it began. @status */
+export const ANNOTATION_IMPORT_INITIAL_TALOS =
+  "omni.sidero.dev/cluster-import-initial-talos-version";
+/** On a Cluster that `omnictl` imports: the Kubernetes version with which it began. @status */
+export const ANNOTATION_IMPORT_INITIAL_KUBERNETES =
+  "omni.sidero.dev/cluster-import-initial-kubernetes-version";
+/** On a resource that was stored before the server knew its type: it has no effect. @status */
+export const ANNOTATION_INACTIVE = "batuta.altlinux.org/inactive";
 /** On a Cluster that is being imported: unlocking it may change and reboot machines. @setting */
 export const ANNOTATION_ACCEPT_IMPORT_CHANGES = "batuta.altlinux.org/accept-import-changes";
 /** On a locked Cluster: deleting it leaves its machines running. @setting */

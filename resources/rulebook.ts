@@ -9,7 +9,7 @@
 
 import type { Change, ResourceType } from "../lib/cosi/resource.ts";
 import { accessPolicyRules } from "./auth/access_policy_rules.ts";
-import { samlLabelRuleRules } from "./auth/saml_label_rule_rules.ts";
+import { labelRuleRules } from "./auth/label_rule_rules.ts";
 import { tokenExchangeRuleRules } from "./auth/token_exchange_rule_rules.ts";
 import { checkKeys } from "./ignored_keys.ts";
 import { backupRules } from "./backup/backup_rules.ts";
@@ -58,12 +58,15 @@ import { stagedUpgradeRules } from "./staged_upgrades/staged_upgrade_rules.ts";
 import { extensionsRules, healthCheckRules, kernelArgsRules } from "./talos/upgrade_rules.ts";
 import { checkNotMoving } from "./cluster/move_rules.ts";
 import { talosReleaseRules } from "./talos/release_rules.ts";
+import { contractRules } from "./cluster/contract_rules.ts";
+import { checkActive } from "./inactive.ts";
 
 const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   accessPolicyRules,
-  samlLabelRuleRules,
+  ...labelRuleRules,
   tokenExchangeRuleRules,
   clusterRules,
+  contractRules,
   ...backupRules,
   ...rotationRules,
   clusterMaintenanceRules,
@@ -119,6 +122,6 @@ export function checkChange(
   const { form = [], meaning = [] } = RULEBOOK.get(type) ?? {};
   const fieldPolicies = typeof access === "object" ? [access.validate] : [];
   applyRules(change, [checkNotMoving], context);
-  applyRules(change, [...fieldPolicies, checkNames, checkKeys, ...form], context);
+  applyRules(change, [...fieldPolicies, checkNames, checkKeys, checkActive, ...form], context);
   applyRules(change, meaning, context);
 }

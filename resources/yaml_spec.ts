@@ -128,9 +128,24 @@ function withoutCompression(
   };
 }
 
-/** Whether Batuta has added the field to one of Omni's messages. It is shown only if it is set. */
+/** Whether Batuta has added the field to one of Omni's messages. */
 export function isAddedField({ number }: DescField): boolean {
   return number >= 1000;
+}
+
+/** The numbers of the fields that Omni's client has gained after 1.11, by message. */
+const NEWER_FIELDS: Readonly<Record<string, readonly number[]>> = {
+  "specs.ClusterSpec.Features": [6],
+  "specs.ClusterStatusSpec": [13, 14, 15],
+  "specs.MachineSetSpec": [10],
+  "specs.MachineSetNodeSpec": [1],
+  "specs.SiderolinkAPIConfigSpec": [6],
+};
+
+/** Whether some clients lack a field. It is shown only if it is set, so that they can read the rest. */
+export function isOptionalInYaml(field: DescField): boolean {
+  return isAddedField(field) ||
+    NEWER_FIELDS[field.parent.typeName]?.includes(field.number) === true;
 }
 
 /** Caches the fields and oneofs of each message type in output order. */
@@ -159,7 +174,9 @@ function messageValue(desc: DescMessage, message: Message, decompress: Decompres
   const fields = withoutCompression(desc, own, decompress);
   const shown = new Map<string, YamlValue>();
   for (const { key, member } of layoutOf(desc)) {
-    if (member.kind === "field" && isAddedField(member) && !isFieldSet(message, member)) continue;
+    if (member.kind === "field" && isOptionalInYaml(member) && !isFieldSet(message, member)) {
+      continue;
+    }
     const value = fields[member.localName];
     shown.set(
       key,

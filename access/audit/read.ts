@@ -16,6 +16,8 @@ import type { AuditLog } from "./log.ts";
 export interface AuditQuery extends AuditFilter {
   /** A substring of the line; case-insensitive. */
   readonly search?: string;
+  /** The client's IP address. */
+  readonly address?: string;
   /** The sort field. Write order is the default, and breaks ties. */
   readonly orderBy?: "type" | "resourceType" | "resourceId" | "cluster" | "actor" | undefined;
   readonly isDescending?: boolean;
@@ -59,7 +61,7 @@ export async function* searchLog(
 
 async function* scan(
   { file }: AuditLog,
-  { search = "", isDescending = false, ...filter }: Omit<AuditQuery, "orderBy">,
+  { search = "", address = "", isDescending = false, ...filter }: Omit<AuditQuery, "orderBy">,
   signal: AbortSignal,
 ): AsyncGenerator<StoredRecord> {
   // The search text is either a value, whose quotes are escaped in the line, or raw JSON from the
@@ -72,7 +74,10 @@ async function* scan(
     const page = isDescending
       ? file.read(last - done - PAGE + 1, last - done, filter).reverse()
       : file.read(first + done, Math.min(first + done + PAGE - 1, last), filter);
-    yield* search === "" ? page : page.filter(({ line }) => isFound(line.toLowerCase()));
+    yield* page.filter(({ line }) =>
+      (search === "" || isFound(line.toLowerCase())) &&
+      (address === "" || JSON.parse(line).event_data.session.ip_address === address)
+    );
     await nextTick();
   }
 }

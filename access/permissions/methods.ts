@@ -70,6 +70,7 @@ const SERVICES: Readonly<
     Omniconfig: "None",
     ReadAuditLog: "Auditor",
     RenewServiceAccount: "Admin",
+    RevokeServiceAccountKey: "Admin",
     ResetNodeUniqueToken: "Operator",
     Talosconfig: "None",
     UpdateUser: "Admin",

@@ -13,7 +13,7 @@ import type { ClientAuth, Configuration } from "openid-client";
 import { CodedError } from "../../lib/base/errors.ts";
 import { fetchBuffered, type HttpRequest } from "../../lib/base/http_client.ts";
 import type { Secret } from "../../lib/base/redact.ts";
-import { OIDC_LABEL_PREFIX } from "../../resources/auth/saml_label_rule.ts";
+import { OIDC_LABEL_PREFIX } from "../../resources/auth/label_rule.ts";
 import type { Assertion, IdentityProvider } from "./provider.ts";
 import type { SignInContext } from "./site.ts";
 import { hashOf, newToken } from "./tickets.ts";

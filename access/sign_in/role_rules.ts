@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Creates SSO users at their first sign-in, and gives them the roles of the SAMLLabelRules.
+ * Creates SSO users at their first sign-in, and gives them the roles of the label rules.
  *
  * @module
  */
@@ -12,7 +12,11 @@ import { parseSelector } from "../../lib/cosi/state/label_selector.ts";
 import { listResources, type StateView } from "../../lib/cosi/typed.ts";
 import { Identity } from "../../resources/auth/accounts.ts";
 import { findRole, higherRole, type Role } from "../../resources/auth/roles.ts";
-import { SamlLabelRule } from "../../resources/auth/saml_label_rule.ts";
+import {
+  IdentityLabelRule,
+  SamlLabelRule,
+  withOwnPrefix,
+} from "../../resources/auth/label_rule.ts";
 import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 import {
   type Account,
@@ -22,6 +26,8 @@ import {
   setGrantedRole,
 } from "../accounts/users.ts";
 import { auditSignIn, type SignInContext } from "./site.ts";
+import { isActive } from "../../resources/inactive.ts";
+import type { IdentityLabelRuleSpec } from "../../proto/gen/omni/specs_pb.ts";
 
 type Labels = Account["labels"];
 
@@ -42,12 +48,25 @@ function matches(labels: Labels, text: string): boolean {
   }
 }
 
+function listRules(state: StateView): Omit<IdentityLabelRuleSpec, "$typeName">[] {
+  return [
+    ...listResources(state, IdentityLabelRule).filter(isActive).map(({ spec }) => ({
+      ...spec,
+      matchLabels: spec.matchLabels.map(withOwnPrefix),
+    })),
+    ...listResources(state, SamlLabelRule).map(({ spec }) => ({
+      ...spec,
+      assignRole: spec.assignRole || spec.assignRoleOnRegistration,
+    })),
+  ];
+}
+
 /** The highest role of the matching rules that apply at each sign-in, or only at the first. */
 export function roleByRules(state: StateView, labels: Labels, when: "each" | "first"): Role {
-  return listResources(state, SamlLabelRule).map(({ spec }) => spec)
+  return listRules(state)
     .filter(({ updateOnEachLogin }) => updateOnEachLogin === (when === "each"))
     .filter(({ matchLabels }) => matchLabels.every((text) => matches(labels, text)))
-    .map((spec) => findRole(spec.assignRole || spec.assignRoleOnRegistration) ?? "None")
+    .map((spec) => findRole(spec.assignRole) ?? "None")
     .reduce(higherRole, "None");
 }
 

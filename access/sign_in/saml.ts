@@ -15,7 +15,7 @@ import { CodedError } from "../../lib/base/errors.ts";
 import { fetchBuffered, type HttpRequest } from "../../lib/base/http_client.ts";
 import { showText } from "../../lib/lang/yaml/shown.ts";
 import { foldCase } from "../../resources/auth/names.ts";
-import { SAML_LABEL_PREFIX } from "../../resources/auth/saml_label_rule.ts";
+import { SAML_LABEL_PREFIX } from "../../resources/auth/label_rule.ts";
 import { browserReply } from "./browser.ts";
 import type { Assertion, IdentityProvider } from "./provider.ts";
 import { elementsAt, parseMetadata, parseXml, type SamlMetadata } from "./saml_metadata.ts";

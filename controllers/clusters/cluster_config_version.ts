@@ -21,6 +21,7 @@ import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.t
 import { allowsEmbeddedDiscovery } from "../../resources/cluster/embedded_discovery.ts";
 import {
   ANNOTATION_IMAGE_SOURCES,
+  ANNOTATION_IMPORT_INITIAL_TALOS,
   ANNOTATION_TALOS_VERSION,
   ANNOTATION_VERSION_CONTRACT,
 } from "../../resources/labels.ts";
@@ -34,10 +35,15 @@ import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { formatContract, parseContract } from "../../talos/config/contract.ts";
 import { MACHINES_LEFT, planRelease } from "../shared/release.ts";
 import { ClusterMove } from "../../resources/cluster/handover.ts";
+import {
+  ClusterConfigVersionContract,
+  requestedContract,
+} from "../../resources/cluster/contract.ts";
 
 const INPUTS = {
   offered: named(OfferedTalosVersion, ({ spec }: Resource<typeof Cluster>) => spec.talosVersion),
   current: one(ClusterConfigVersion),
+  request: one(ClusterConfigVersionContract),
   /** Written before the controllers start. */
   features: quiet(first(every(FeaturesConfig))),
   policy: quiet(first(every(RiskPolicy))),
@@ -67,7 +73,7 @@ export function clusterConfigVersionController(): Controller {
 /** Derives the version contract once, and keeps the stored contract until a user asks for another. */
 export function planClusterConfigVersion(
   cluster: Resource<typeof Cluster>,
-  { offered, current, features, policy, site, move, machinesLeft }: ConfigVersionFacts,
+  { offered, current, request, features, policy, site, move, machinesLeft }: ConfigVersionFacts,
 ): Plan<typeof ClusterConfigVersion> {
   const release = planRelease(cluster, machinesLeft);
   if (release !== undefined) return release;
@@ -99,7 +105,7 @@ export function planClusterConfigVersion(
   // The machines of an imported cluster may have the contract of an earlier Talos version.
   const imported = isImporting(metadata) && metadata.annotations[ANNOTATION_VERSION_CONTRACT];
   if (imported) return pin(imported);
-  const wanted = settingsOf(metadata).contract;
+  const wanted = requestedContract(metadata, request);
   if (current !== undefined) {
     const initial = current.spec.initialVersion || current.spec.version;
     const version = wanted ?? current.spec.version;
@@ -109,5 +115,9 @@ export function planClusterConfigVersion(
     return wait(ClusterReason.TalosVersionNotOffered(cluster.spec.talosVersion));
   }
   const version = offered.metadata.annotations[ANNOTATION_TALOS_VERSION] ?? offered.spec.version;
-  return pin(formatContract(parseContract(wanted ?? version)));
+  // The patches that omnictl imports are differences from the defaults of this version.
+  const initial = isImporting(metadata)
+    ? metadata.annotations[ANNOTATION_IMPORT_INITIAL_TALOS]
+    : "";
+  return pin(formatContract(parseContract(wanted ?? (initial || version))));
 }

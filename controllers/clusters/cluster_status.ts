@@ -204,6 +204,9 @@ function statusOf(
     runningTalosVersion: findOutgoing(running.talos, cluster.spec.talosVersion),
     runningKubernetesVersion: findOutgoing(running.kubernetes, cluster.spec.kubernetesVersion),
     initialTalosVersion: configVersion?.spec.version ?? "",
+    configVersionContract: configVersion?.spec.version ?? "",
+    kubernetesEnabled: true,
+    etcdEnabled: true,
   };
 }
 

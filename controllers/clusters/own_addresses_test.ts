@@ -113,6 +113,7 @@ Deno.test("a cluster takes the server's default only at its creation, unless it 
         ? undefined
         : fakeResource(ClusterConfigVersion, "c", { version: "v1.13", bootsWithoutServer: stored }),
       policy: fakeResource(RiskPolicy, "p", { bootWithoutServer: byDefault }),
+      request: undefined,
       ...{ features: undefined, site: undefined, move: undefined, machinesLeft: 0 },
     });
     return plan.kind === "write" && plan.spec.bootsWithoutServer;

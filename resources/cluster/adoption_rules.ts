@@ -12,6 +12,7 @@ import {
   ANNOTATION_CLUSTER_DETACH,
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_IMPORT_IN_PROGRESS,
+  ANNOTATION_IMPORT_INITIAL_TALOS,
   ANNOTATION_RESTORE_FROM,
   ANNOTATION_VERSION_CONTRACT,
   LABEL_CLUSTER,
@@ -43,6 +44,13 @@ export const checkAdoptionAnnotations: ClusterRule = ({ metadata, spec, stored }
       const rule = "must be a version such as v1.11, and not newer than the cluster's Talos";
       refuse(annotationField(ANNOTATION_VERSION_CONTRACT), rule, contract);
     }
+  }
+  const initial = metadata.annotations[ANNOTATION_IMPORT_INITIAL_TALOS];
+  if (
+    initial && stored === undefined && !(talosMinor(initial) >= 0 && talosMinor(initial) <= newest)
+  ) {
+    const rule = "must be a version such as 1.11.2, and not newer than the cluster's Talos";
+    refuse(annotationField(ANNOTATION_IMPORT_INITIAL_TALOS), rule, initial);
   }
   // The user who adopts a cluster has its secrets already. Any other Operator would gain them.
   const keeps = (cluster: Metadata) => settingsOf(cluster).podAdmin === "keep";

@@ -5,6 +5,7 @@ import { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../field_policy.ts";
 import { OF_CLUSTER } from "../permissions.ts";
+import { ALWAYS_KUBERNETES } from "./kubernetes_feature.ts";
 
 /** The desired versions and features of a Kubernetes cluster; the ID is the cluster's name. */
 export const Cluster = defineResource({
@@ -24,6 +25,7 @@ export const Cluster = defineResource({
         useEmbeddedDiscoveryService: readBy("config.ClusterMachineConfigController"),
         enableNodeAuditSkip: readBy("kubernetes.NodeAuditController"),
         disablePublicDiscoveryService: readBy("config.ClusterMachineConfigController"),
+        kubernetes: ALWAYS_KUBERNETES,
       },
       backupConfiguration: readBy("backup.EtcdBackupStatusController"),
     },

@@ -1,49 +1,115 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Validates a change of a cluster's version contract. @module */
+/**
+ * Validates a change of a cluster's version contract. No machine may get a configuration that is too
+ * new for its Talos, also after a rollback.
+ *
+ * @module
+ */
 
+import { sh } from "../../lib/base/shell.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import { talosMinor } from "../../lib/lang/version.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { LABEL_CLUSTER } from "../labels.ts";
 import { MachineUpgrade } from "../machine/machine_upgrade.ts";
-import { annotationField, type Rule } from "../rules.ts";
+import { annotationField, defineRules, onWrite, type Rule, type RuleContext } from "../rules.ts";
 import { talosOf } from "../talos/compatibility.ts";
 import { OfferedTalosVersion } from "../talos/talos_version.ts";
 import { isImporting } from "./adoption.ts";
+import { Cluster } from "./cluster.ts";
 import { ClusterConfigVersion } from "./cluster_identity.ts";
+import { ClusterConfigVersionContract, contractIn } from "./contract.ts";
 import { SETTINGS, settingsOf } from "./settings.ts";
 
-const FIELD = annotationField(SETTINGS.contract.key);
+const ANNOTATION = annotationField(SETTINGS.contract.key);
 
-/** No machine may get a configuration that is too new for its Talos, also after a rollback. */
-export const checkContract: Rule<typeof ClusterSpecSchema> = (change, refuse, { find, list }) => {
-  const { metadata, spec, stored } = change;
-  const wanted = settingsOf(metadata).contract;
-  const { version = "", initialVersion = "" } = find(ClusterConfigVersion, metadata.id)?.spec ?? {};
-  const offered = find(OfferedTalosVersion, spec.talosVersion);
-  const talos = talosMinor(offered ? talosOf(offered) : spec.talosVersion);
-  const isNew = wanted !== undefined && wanted !== settingsOf(stored?.metadata).contract;
-  const present = wanted ?? (initialVersion && version);
-  if (!isNew && stored?.spec.talosVersion === spec.talosVersion) return;
-  if (talos >= 0 && talosMinor(present) > talos) {
-    return isNew
-      ? refuse(FIELD, `must not be newer than the cluster's Talos, ${spec.talosVersion}`, wanted)
-      : refuse(
-        "spec.talosVersion",
-        `must not be older than the version contract, ${present}; lower the contract first`,
-        spec.talosVersion,
-      );
+/** Whether a contract is newer than the Talos version of a cluster. */
+function isTooNew(contract: string, talosVersion: string, { find }: RuleContext): boolean {
+  const offered = find(OfferedTalosVersion, talosVersion);
+  const talos = talosMinor(offered ? talosOf(offered) : talosVersion);
+  return talos >= 0 && talosMinor(contract) > talos;
+}
+
+/** Why a cluster cannot get a contract, worded to follow the name of the field. */
+function findObstacle(
+  { metadata, spec }: Resource<typeof Cluster>,
+  wanted: string,
+  context: RuleContext,
+): string | undefined {
+  if (isTooNew(wanted, spec.talosVersion, context)) {
+    return `must not be newer than the cluster's Talos, ${spec.talosVersion}`;
   }
-  if (!isNew) return;
-  if (isImporting(metadata)) return refuse(FIELD, "cannot be set before the import has finished");
-  const first = initialVersion || version;
+  if (isImporting(metadata)) return "cannot be set before the import has finished";
+  const pinned = context.find(ClusterConfigVersion, metadata.id)?.spec;
+  const first = pinned?.initialVersion || pinned?.version || "";
   if (talosMinor(wanted) < talosMinor(first)) {
-    return refuse(FIELD, `must not be older than ${first}, with which the cluster began`, wanted);
+    return `must not be older than ${first}, with which the cluster began`;
   }
-  const behind = list(MachineUpgrade, { [LABEL_CLUSTER]: metadata.id }).find(({ spec }) =>
+  const behind = context.list(MachineUpgrade, { [LABEL_CLUSTER]: metadata.id }).find(({ spec }) =>
     spec.installed !== undefined && talosMinor(spec.installed.talos) < talosMinor(wanted)
   );
-  if (behind === undefined || talosMinor(wanted) <= talosMinor(version)) return;
+  if (behind === undefined || talosMinor(wanted) <= talosMinor(pinned?.version ?? "")) {
+    return undefined;
+  }
   const runs = `machine ${behind.metadata.id} runs ${behind.spec.installed?.version}`;
-  refuse(FIELD, `must not be newer than any machine's Talos, but ${runs}; upgrade first`, wanted);
+  return `must not be newer than any machine's Talos, but ${runs}; upgrade first`;
+}
+
+/** Checks the contract against a Cluster that is written. */
+export const checkContract: Rule<typeof ClusterSpecSchema> = (change, refuse, context) => {
+  const { metadata, spec, stored } = change;
+  const annotated = settingsOf(metadata).contract;
+  const requested = contractIn(context.find(ClusterConfigVersionContract, metadata.id));
+  const request = `ClusterConfigVersionContract "${metadata.id}"`;
+  if (annotated !== undefined && annotated !== settingsOf(stored?.metadata).contract) {
+    const obstacle = (requested ?? annotated) === annotated
+      ? findObstacle(change, annotated, context)
+      : `must not differ from the ${request}, which has ${requested}; change or delete that instead`;
+    if (obstacle !== undefined) refuse(ANNOTATION, obstacle, annotated);
+  } else if (stored === undefined && requested !== undefined) {
+    const obstacle = findObstacle(change, requested, context);
+    if (obstacle !== undefined) refuse(`the ${request}`, obstacle, requested);
+  } else if (stored?.spec.talosVersion !== spec.talosVersion) {
+    const pinned = context.find(ClusterConfigVersion, metadata.id)?.spec;
+    const present = requested ?? annotated ?? (pinned?.initialVersion ? pinned.version : "");
+    if (!isTooNew(present, spec.talosVersion, context)) return;
+    const rule =
+      `must not be older than the version contract, ${present}; lower the contract first`;
+    refuse("spec.talosVersion", rule, spec.talosVersion);
+  }
 };
+
+type RequestRule = Rule<typeof ClusterConfigVersionContract.schema>;
+
+const checkSyntax: RequestRule = (change, refuse) => {
+  const [expected, isValid] = SETTINGS.contract.syntax;
+  const wanted = contractIn(change);
+  if (wanted !== undefined && !isValid(wanted)) {
+    refuse("spec.version", `must be ${expected}`, wanted);
+  }
+};
+
+const checkRequest: RequestRule = (change, refuse, context) => {
+  const { id } = change.metadata;
+  const wanted = contractIn(change);
+  const cluster = context.find(Cluster, id);
+  if (wanted === undefined || wanted === contractIn(change.stored) || cluster === undefined) return;
+  if (context.isLeaving(Cluster, id)) {
+    return refuse(`cluster "${id}"`, "is being deleted; wait until it is gone");
+  }
+  const annotated = settingsOf(cluster.metadata).contract ?? wanted;
+  const removal = sh`batuta ctl cluster set ${id} --contract default`;
+  const obstacle = annotated === wanted ? findObstacle(cluster, wanted, context) : (
+    `must not differ from the cluster's annotation ${SETTINGS.contract.key}, which has ` +
+    `${annotated}; remove that with "${removal}", and from the cluster's template`
+  );
+  if (obstacle !== undefined) refuse("spec.version", obstacle, wanted);
+};
+
+/** Rules of a ClusterConfigVersionContract. */
+export const contractRules = defineRules({
+  type: ClusterConfigVersionContract,
+  form: [onWrite(checkSyntax)],
+  meaning: [onWrite(checkRequest)],
+});

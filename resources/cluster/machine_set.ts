@@ -11,6 +11,7 @@ import {
 import { writable } from "../access.ts";
 import { fulfilled, readBy } from "../field_policy.ts";
 import { IN_CLUSTER, OF_SERVER } from "../permissions.ts";
+import { ALWAYS_KUBERNETES } from "./kubernetes_feature.ts";
 
 /** Machines of one role in a cluster: the control plane or a group of workers. */
 export const MachineSet = defineResource({
@@ -31,6 +32,7 @@ export const MachineSet = defineResource({
       machineClass: readBy("cluster.MachineSetNodeController"),
       machineAllocation: readBy("cluster.MachineSetNodeController"),
       bootstrapSpec: readBy("cluster.ClusterBootstrapStatusController"),
+      kubernetes: ALWAYS_KUBERNETES,
     },
   }),
 });
@@ -47,7 +49,7 @@ export const MachineSetNode = defineResource({
   permissions: IN_CLUSTER,
   access: writable(MachineSetNodeSpecSchema, {
     reader: readBy("cluster.ClusterMachineController"),
-    fields: {},
+    fields: { kubernetes: ALWAYS_KUBERNETES },
   }),
 });
 

@@ -22,10 +22,11 @@ import { KernelArgs } from "../talos/kernel_args.ts";
 import { Cluster } from "./cluster.ts";
 import { ClusterMove, ClusterTemplateRecord } from "./handover.ts";
 import { MachineSet, MachineSetNode, NodeForceDestroyRequest } from "./machine_set.ts";
+import { ClusterConfigVersionContract } from "./contract.ts";
 
 /** The types of a cluster's definition, by what links a resource to the cluster. */
 export const DEFINITION: Readonly<Record<"id" | "label" | "machine", readonly ResourceType[]>> = {
-  id: [Cluster, ClusterMaintenance, ClusterTemplateRecord],
+  id: [ClusterConfigVersionContract, Cluster, ClusterMaintenance, ClusterTemplateRecord],
   label: [
     MachineSet,
     ConfigPatch,

@@ -41,6 +41,7 @@ import type { RenderedResource } from "./render.ts";
 import { secretDeletions, secretWrites } from "./secret_changes.ts";
 import type { TemplateChange } from "./template_change.ts";
 import { isRemovalCancelable, withoutRemoval } from "../cluster/node_removal.ts";
+import { ClusterConfigVersionContract } from "../cluster/contract.ts";
 
 /** A machine that a sync removes from its set, which wipes it. */
 export interface Wipe {
@@ -149,7 +150,8 @@ class Comparison {
   }
 
   #isOwn({ type, labels }: Metadata): boolean {
-    return type === Cluster.type || labels[LABEL_CLUSTER] === this.#cluster;
+    return type === Cluster.type || type === ClusterConfigVersionContract.type ||
+      labels[LABEL_CLUSTER] === this.#cluster;
   }
 
   #delete(metadata: Metadata): void {

@@ -26,6 +26,7 @@ import { ExtensionsConfiguration } from "../talos/extensions.ts";
 import { KernelArgs } from "../talos/kernel_args.ts";
 import { specOf } from "../text/print.ts";
 import type { Decompress } from "../yaml_spec.ts";
+import { ClusterConfigVersionContract } from "../cluster/contract.ts";
 
 /** The types that belong to a machine, and outlive its membership in a cluster. */
 export const MACHINE_TYPES: readonly ResourceType[] = [MachineInstallDiskConfig, KernelArgs];
@@ -42,6 +43,7 @@ const LABELLED: readonly ResourceType[] = [
 
 /** The types that a sync writes, in the order in which it creates them. */
 export const TEMPLATE_TYPES: readonly ResourceType[] = [
+  ClusterConfigVersionContract,
   Cluster,
   ClusterTemplateRecord,
   ...MACHINE_TYPES,
@@ -130,7 +132,9 @@ export async function readExisting(
   const selection = selectionOf({ [LABEL_CLUSTER]: cluster });
   const lists = await Promise.all(LABELLED.map((type) => state.list(type, selection)));
   lists.flat().forEach(add);
-  for (const type of [Cluster, ClusterTemplateRecord]) await read(refOf(type, cluster), "notFound");
+  for (const type of [Cluster, ClusterConfigVersionContract, ClusterTemplateRecord]) {
+    await read(refOf(type, cluster), "notFound");
+  }
   const wanted: Ref[] = [
     ...resources.map(({ metadata }) => metadata),
     ...ofType(existing, MachineSetNode).flatMap(({ metadata: { id } }) =>

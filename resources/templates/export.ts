@@ -63,6 +63,7 @@ import type {
 import { isHandMade, storedRecord, type TemplateRecord } from "./record.ts";
 import { installDiskPatchOf } from "./specs.ts";
 import { REMOVAL_ANNOTATIONS } from "../cluster/node_removal.ts";
+import { ClusterConfigVersionContract, contractIn } from "../cluster/contract.ts";
 
 /** A template, and the resources of the cluster that a template cannot describe. */
 export interface ExportedTemplate {
@@ -202,7 +203,10 @@ class Exporter {
       kind: "Cluster",
       name: metadata.id,
       ...describedOf(metadata),
-      talos: { version: `v${spec.talosVersion}` },
+      talos: {
+        version: `v${spec.talosVersion}`,
+        configContract: contractIn(this.#find(ClusterConfigVersionContract, metadata.id)),
+      },
       kubernetes: {
         version: `v${spec.kubernetesVersion}`,
         manifests: groups.map(({ metadata, spec }, index) => ({

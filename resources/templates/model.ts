@@ -73,7 +73,7 @@ export type ClusterDocument =
   & { readonly kind: "Cluster" }
   & SharedFields
   & Fields<{
-    talos: Fields<{ version: string }>;
+    talos: Fields<{ version: string; configContract: string }>;
     kubernetes: Fields<{
       version: string;
       manifests: readonly ManifestItem[];

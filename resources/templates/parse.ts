@@ -116,7 +116,7 @@ const CLUSTER = mappingOf<ClusterDocument>({
   kind: oneOf("Cluster"),
   ...SHARED,
   annotations: annotationsWith(Object.values(SETTINGS)),
-  talos: mappingOf<Part<ClusterDocument, "talos">>({ version: TEXT }),
+  talos: mappingOf<Part<ClusterDocument, "talos">>({ version: TEXT, configContract: TEXT }),
   kubernetes: mappingOf<Part<ClusterDocument, "kubernetes">>({
     version: TEXT,
     manifests: listOf(MANIFEST),

@@ -20,6 +20,7 @@ import { ANNOTATION_FROM_TEMPLATE } from "../labels.ts";
 import { ExtensionsConfiguration } from "../talos/extensions.ts";
 import { type Existing, keyOf, ofType } from "./existing.ts";
 import { hasGeneratedId, RESERVED_PREFIX } from "./ids.ts";
+import { ClusterConfigVersionContract } from "../cluster/contract.ts";
 
 /** A resource of a template, and the server's annotations that the template sets on it. */
 export interface RecordEntry {
@@ -33,6 +34,7 @@ export type TemplateRecord = ReadonlyMap<string, RecordEntry>;
 
 /** The types of which a cluster can have resources besides those of its template. */
 const SHARED_TYPES: readonly string[] = [
+  ClusterConfigVersionContract.type,
   ConfigPatch.type,
   ExtensionsConfiguration.type,
   KubernetesHealthCheck.type,

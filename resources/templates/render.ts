@@ -18,6 +18,7 @@ import { KubernetesHealthCheck } from "../kubernetes/health_check.ts";
 import { KubernetesManifestGroup } from "../kubernetes/manifests.ts";
 import {
   ANNOTATION_FROM_TEMPLATE,
+  ANNOTATION_INACTIVE,
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_SECRETS,
   LABEL_CLUSTER,
@@ -56,6 +57,7 @@ import {
 import type { ParsedTemplate } from "./parse.ts";
 import { LEAVE_UNENCRYPTED } from "./sops.ts";
 import { clusterSpecOf, durationOf, installDiskPatchOf, setSpecOf } from "./specs.ts";
+import { ClusterConfigVersionContract } from "../cluster/contract.ts";
 
 /** A resource of a template, and the line that defines it. */
 export interface RenderedResource extends ResourceDraft {
@@ -263,6 +265,13 @@ class Renderer {
 
   addCluster(cluster: ClusterDocument): void {
     const [faults, scope] = [this.#faults, this.#scope];
+    if (cluster.talos?.configContract) {
+      const source = faults.locate(cluster.talos, "configContract");
+      this.#add(ClusterConfigVersionContract, cluster.name ?? "", source, {
+        spec: { version: cluster.talos.configContract },
+        clears: [ANNOTATION_INACTIVE],
+      });
+    }
     this.#add(Cluster, cluster.name ?? "", faults.locate(cluster), {
       spec: clusterSpecOf(cluster),
       ...described(cluster, {}, MANAGED),

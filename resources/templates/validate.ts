@@ -4,7 +4,7 @@
 
 import { parseMachineId } from "../../lib/base/ids.ts";
 import { isDnsLabel } from "../../lib/lang/dns_label.ts";
-import { isOlderRelease, parseRelease } from "../../lib/lang/version.ts";
+import { isOlderRelease, parseRelease, talosMinor } from "../../lib/lang/version.ts";
 import { VARIABLE_NAME } from "../../lib/lang/yaml/variables.ts";
 import type { FaultList } from "./faults.ts";
 import { CONTROL_PLANE_NAME, DEFAULT_WORKERS_NAME, RESERVED_PREFIX } from "./ids.ts";
@@ -18,6 +18,7 @@ import {
   type SetDocument,
 } from "./model.ts";
 import type { ParsedTemplate } from "./parse.ts";
+import { SETTINGS } from "../cluster/settings.ts";
 
 const VERSION = /^v?\d+(?:\.\d+(?:\.\d+(?:-[\dA-Za-z.-]+)?(?:\+[\dA-Za-z.-]+)?)?)?$/;
 
@@ -127,7 +128,22 @@ function checkCluster(cluster: ClusterDocument, faults: FaultList): void {
   if (features?.diskEncryption && release && isOlderRelease(release, { major: 1, minor: 5 })) {
     faults.refuse(features, "diskEncryption", "diskEncryption needs Talos 1.5 or newer");
   }
+  checkContract(cluster, faults);
   checkKubernetes(cluster, faults);
+}
+
+function checkContract({ talos, annotations }: ClusterDocument, faults: FaultList): void {
+  if (!talos?.configContract) return;
+  const { configContract: contract, version = "" } = talos;
+  const { key, syntax: [expected, isValid] } = SETTINGS.contract;
+  const refuse = (rule: string) =>
+    faults.refuse(talos, "configContract", `talos.configContract ${rule}: got ${quoted(contract)}`);
+  if (!isValid(contract)) refuse(`must be ${expected}`);
+  else if (VERSION.test(version) && talosMinor(contract) > talosMinor(version)) {
+    refuse("must not be newer than talos.version");
+  } else if ((annotations?.[key] ?? contract) !== contract) {
+    refuse(`must not differ from the annotation ${key}; remove the annotation`);
+  }
 }
 
 function checkSet(set: SetDocument, faults: FaultList): void {

@@ -54,6 +54,7 @@ import { InfraMachineConfig } from "../provider/infra_machine.ts";
 import { DisruptionRequest } from "../maintenance/disruption.ts";
 import { RotateKubernetesCA, RotateTalosCA } from "../rotation/rotation.ts";
 import { TalosRelease } from "../talos/talos_release.ts";
+import { ClusterConfigVersionContract } from "../cluster/contract.ts";
 
 const STAGES = [
   // These three change no machine, and later changes refer to them.
@@ -149,6 +150,8 @@ const ROWS: readonly Row[] = [
   [TalosRelease, "server", "other"],
   [KubernetesRelease, "server", "other"],
   [Cluster, stageOfCluster, "membership"],
+  // Its deletion changes no machine, and lets the Cluster request another contract.
+  [ClusterConfigVersionContract, "configuration", "server"],
   [ClusterTemplateRecord, stageOfRecord, "other"],
   [ClusterMaintenance, stageOfMaintenance, "guard removal"],
   [ClusterRolloutControl, "guard", "guard removal"],
@@ -192,7 +195,10 @@ function stageOf(
   { ref, draft }: PendingChange,
   stored: ResourceDraft | undefined,
   deleted: ReadonlySet<string>,
+  newClusters: ReadonlySet<string>,
 ): Stage {
+  // A cluster keeps the contract that it is created with as its lowest.
+  if (ref.type === ClusterConfigVersionContract.type && newClusters.has(ref.id)) return "server";
   const [, write = "other", deletion = "other"] = ROW_OF_TYPE.get(ref.type) ?? [];
   if (draft !== undefined) return typeof write === "string" ? write : write(draft, stored);
   // Otherwise a machine that is about to leave would be reconfigured, or installed on another disk.
@@ -239,13 +245,17 @@ export function inWriteOrder<T extends PendingChange>(
   const commits: T[][] = [];
   const earlier = new Map<string, { draft: ResourceDraft | undefined; rank: number }>();
   const deleted = new Set(changes.filter(({ draft }) => !draft).map(({ ref }) => keyOf(ref)));
+  const newClusters = new Set(
+    changes.filter(({ ref, draft }) => draft && ref.type === Cluster.type && !findStored(ref))
+      .map(({ ref }) => ref.id),
+  );
   const lockRanks = new Map<string | undefined, number>();
   let stages = STAGES.map((): T[] => []);
   for (const change of changes) {
     const key = keyOf(change.ref);
     const last = earlier.get(key);
     const stored = last ? last.draft : findStored(change.ref);
-    let rank = STAGES.indexOf(stageOf(change, stored, deleted));
+    let rank = STAGES.indexOf(stageOf(change, stored, deleted, newClusters));
     if (stored && change.draft && has(ANNOTATION_CLUSTER_LOCKED, change.draft)) {
       rank = Math.max(rank, lockRanks.get(change.ref.id) ?? 0);
     }

@@ -57,6 +57,7 @@ const HIDDEN = [
 /** The types that clients write: those of users, and those in which providers report. */
 const WRITABLE = [
   "AccessPolicies.omni.sidero.dev",
+  "ClusterConfigVersionContracts.omni.sidero.dev",
   "ClusterMaintenances.batuta.altlinux.org",
   "ClusterRolloutControls.batuta.altlinux.org",
   "ClusterSites.batuta.altlinux.org",
@@ -74,6 +75,7 @@ const WRITABLE = [
   "GRPCTunnelConfigs.omni.sidero.dev",
   "GitSources.batuta.altlinux.org",
   "GlobalPauses.batuta.altlinux.org",
+  "IdentityLabelRules.omni.sidero.dev",
   "InfraMachineBMCConfigs.omni.sidero.dev",
   "InfraMachineConfigs.omni.sidero.dev",
   "InfraMachineStatuses.omni.sidero.dev",

@@ -25,11 +25,13 @@ import { ClusterSite } from "../../resources/site/site.ts";
 import { ExtensionsConfiguration } from "../../resources/talos/extensions.ts";
 import { KernelArgs } from "../../resources/talos/kernel_args.ts";
 import { TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
+import { ClusterConfigVersionContract } from "../../resources/cluster/contract.ts";
 
 /** The types whose changes affect a cluster's status. */
 const CAUSES = new Set<string>(
   [
     Cluster,
+    ClusterConfigVersionContract,
     MachineSet,
     MachineSetNode,
     ConfigPatch,

@@ -24,7 +24,7 @@ import { LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts"
 import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { KubernetesRollout } from "../../resources/kubernetes/upgrade.ts";
-import { ANNOTATION_IMPORT_IN_PROGRESS } from "../../resources/labels.ts";
+import { ANNOTATION_IMPORT_IN_PROGRESS, ANNOTATION_INACTIVE } from "../../resources/labels.ts";
 import { MachineClass, MachineLabel } from "../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
@@ -33,6 +33,7 @@ import { createDecompressor } from "./compression/dictionary.ts";
 import { createAuthorizer } from "./authorizer.ts";
 import { createPolicy } from "./policy.ts";
 import { ANYBODY } from "./testing.ts";
+import { ClusterConfigVersionContract } from "../../resources/cluster/contract.ts";
 
 export const MACHINE = "da201591-b193-433d-a24b-5f76d2aa46ca";
 export const CLUSTER = "omni.sidero.dev/cluster";
@@ -53,6 +54,7 @@ export const LEGACY_NAME = "-прод";
 export const BALANCER = "https://[fdae::1]:10000";
 export const OWN_ENDPOINT = "https://192.0.2.10:6443";
 export const LOCKED = { "omni.sidero.dev/cluster-locked": "" };
+export const INACTIVE = { [ANNOTATION_INACTIVE]: "" };
 export const IMPORTING = { ...LOCKED, [ANNOTATION_IMPORT_IN_PROGRESS]: "" };
 
 /**
@@ -116,6 +118,12 @@ async function fill(state: StateCore): Promise<void> {
   await put(Cluster, "keeping", VERSIONS, {}, { ...IMPORTING, [SETTINGS.podAdmin.key]: "keep" });
   await put(Cluster, "raised", VERSIONS);
   await put(ClusterConfigVersion, "raised", { version: "v1.12", initialVersion: "v1.10" });
+  await put(Cluster, "annotated", VERSIONS, {}, { [SETTINGS.contract.key]: "v1.11" });
+  await put(Cluster, "requested", VERSIONS);
+  await put(Cluster, "inactive", VERSIONS);
+  await put(ClusterConfigVersionContract, "requested", { version: "v1.12" });
+  await put(ClusterConfigVersionContract, "planned", { version: "v1.12" });
+  await put(ClusterConfigVersionContract, "inactive", { version: "v1.13" }, {}, INACTIVE);
   await put(Cluster, "behind", VERSIONS);
   await put(ClusterConfigVersion, "behind", { version: "v1.10" });
   const installed = { version: "1.11.5", talos: "1.11.5" };

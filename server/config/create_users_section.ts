@@ -3,7 +3,7 @@
 /** The `auth.createUsers` section of the server configuration. @module */
 
 import { list, type Parsed, requiredKey, section } from "../../lib/lang/config/schema.ts";
-import { isSsoLabel } from "../../resources/auth/saml_label_rule_rules.ts";
+import { isSsoLabel } from "../../resources/auth/label_rule_rules.ts";
 
 function parseDomain(value: unknown): Parsed<string> {
   const domain = typeof value === "string" ? value.trim().toLowerCase().replace(/^@/, "") : "";

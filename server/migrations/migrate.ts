@@ -27,6 +27,7 @@ import { namedRemovals } from "./named_removals.ts";
 import { newDefaults } from "./new_defaults.ts";
 import { outdatedMasks } from "./outdated_masks.ts";
 import { outOfServiceStatuses } from "./out_of_service.ts";
+import { inactiveResources } from "./inactive_resources.ts";
 
 /** The steps, in the order in which they run. */
 const MIGRATIONS: readonly Migration[] = [
@@ -42,6 +43,7 @@ const MIGRATIONS: readonly Migration[] = [
   outOfServiceStatuses,
   rolloutControls,
   typedWaits,
+  inactiveResources,
 ];
 
 /** Runs all steps, and returns the number of converted resources. */

@@ -4,7 +4,7 @@ import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict
 import { createAccount, getAccount } from "../../access/accounts/users.ts";
 import { fieldsOf, PASSWORD, TestBrowser } from "../../access/sign_in/testing.ts";
 import { createResource } from "../../lib/cosi/typed.ts";
-import { SamlLabelRule } from "../../resources/auth/saml_label_rule.ts";
+import { SamlLabelRule } from "../../resources/auth/label_rule.ts";
 import { ANN_CLAIMS, followRedirects, startWithProvider } from "../support/oidc_provider.ts";
 import { ANN } from "../support/sign_in_server.ts";
 

@@ -6,7 +6,7 @@ import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict
 import { getAccount } from "../../access/accounts/users.ts";
 import { TestBrowser } from "../../access/sign_in/testing.ts";
 import { createResource } from "../../lib/cosi/typed.ts";
-import { SamlLabelRule } from "../../resources/auth/saml_label_rule.ts";
+import { SamlLabelRule } from "../../resources/auth/label_rule.ts";
 import { startSecured } from "../support/secured_server.ts";
 import { compileGo } from "../support/go_program.ts";
 import { hasProgram } from "../support/lab_server.ts";

@@ -15,7 +15,7 @@ import type { NewUsers } from "../../access/sign_in/role_rules.ts";
 import { createResource, listResources } from "../../lib/cosi/typed.ts";
 import { ACCESS_POLICY_ID, AccessPolicy } from "../../resources/auth/access_policy.ts";
 import { PublicKey } from "../../resources/auth/accounts.ts";
-import { SamlLabelRule } from "../../resources/auth/saml_label_rule.ts";
+import { SamlLabelRule } from "../../resources/auth/label_rule.ts";
 import { ANN } from "../support/sign_in_server.ts";
 import { startSignInPages } from "./sign_in_site.ts";
 

@@ -41,10 +41,17 @@ interface Sample {
   }[];
 }
 
+/** The recorded client is 1.11. */
+const NEWER_TYPES = [
+  "ClusterConfigVersionContracts.omni.sidero.dev",
+  "IdentityLabelRules.omni.sidero.dev",
+];
+
 function checkTypes(table: readonly Row[]): void {
   const declared = CATALOGUE
     .filter(({ type, namespace }) =>
-      namespace !== TALOS_CACHE_NAMESPACE && !type.endsWith(".batuta.altlinux.org")
+      namespace !== TALOS_CACHE_NAMESPACE && !type.endsWith(".batuta.altlinux.org") &&
+      !NEWER_TYPES.includes(type)
     )
     .map(({ type, namespace, schema, display }) => ({
       type,

@@ -24,6 +24,11 @@ import { readEndpoint } from "../cluster/endpoint.ts";
 import { readSources } from "../cluster/images.ts";
 import { applyChange } from "../plan/change_set.ts";
 import { withSettingOptions } from "../setting_options.ts";
+import {
+  ClusterConfigVersionContract,
+  contractIn,
+  requestedContract,
+} from "../../../resources/cluster/contract.ts";
 
 /** The options that are stored in these two resources. */
 export interface PolicyOptions {
@@ -55,7 +60,7 @@ function readSwitch(option: string, text: string): boolean {
   throw usageError(`${option} must be "on" or "off": got "${text}"`);
 }
 
-/** The change of the Cluster's annotations, if there is one. */
+/** The changes of the Cluster's annotations, and of the resource that requests its contract. */
 export async function clusterChanges(
   state: State,
   { metadata, spec }: Resource<typeof Cluster>,
@@ -70,11 +75,18 @@ export async function clusterChanges(
   }
   const [channel, delay] = readChannel(options.channel, options.channelDelay);
   if (channel !== undefined) annotations = withChannel(annotations, channel, delay);
-  if (contract !== undefined) {
-    const wanted = readContract(contract);
-    const present = annotations[SETTINGS.contract.key] ??
+  const requests: Change[] = [];
+  if (isDefault(contract)) delete annotations[SETTINGS.contract.key];
+  else if (contract !== undefined) {
+    const version = readContract(contract);
+    const request = await findResource(state, ClusterConfigVersionContract, metadata.id);
+    const present = requestedContract(metadata, request) ??
       (await describeContract(state, metadata.id)).data.contract;
-    if (wanted !== present) annotations[SETTINGS.contract.key] = wanted;
+    if (version !== present && request && contractIn(request)) {
+      delete annotations[SETTINGS.contract.key];
+      const spec = { version };
+      requests.push(applyChange(draftOf(ClusterConfigVersionContract, request.metadata, { spec })));
+    } else if (version !== present) annotations[SETTINGS.contract.key] = version;
   }
   if (isDefault(deletionProtection)) delete annotations[SETTINGS.deletionProtection.key];
   else if (deletionProtection !== undefined) {
@@ -87,8 +99,8 @@ export async function clusterChanges(
       annotations[ANNOTATION_IMAGE_SOURCES] = formatSources(offered);
     }
   }
-  if (sameRecord(annotations, metadata.annotations)) return [];
-  return [applyChange(draftOf(Cluster, metadata, { spec, annotations }))];
+  if (sameRecord(annotations, metadata.annotations)) return requests;
+  return [applyChange(draftOf(Cluster, metadata, { spec, annotations })), ...requests];
 }
 
 /** The change of the rollout and auto-repair settings, if there is one. */

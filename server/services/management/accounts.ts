@@ -7,7 +7,7 @@
  * @module
  */
 
-import { storeKey } from "../../../access/accounts/keys.ts";
+import { revokeKey, storeKey } from "../../../access/accounts/keys.ts";
 import {
   type Account,
   createAccount,
@@ -186,6 +186,26 @@ function programHandlers(options: AccountOptions): ManagementHandlers {
         await create(call, { identity: name, role: "InfraProvider" });
       }
       return await addKey(call, name, key);
+    },
+    async revokeServiceAccountKey({ name, publicKeyId }, call) {
+      const { identity, userId } = getAccount(state, programOf(name));
+      const id = publicKeyId.trim().toLowerCase();
+      if (peekResource(state, PublicKey, id)?.metadata.labels[LABEL_USER_ID] !== userId) {
+        throw new CodedError(
+          "notFound",
+          `Cannot revoke the key "${
+            showText(publicKeyId)
+          }": service account "${name}" has no such key`,
+        );
+      }
+      await revokeKey(state, id);
+      authorizer.audit(call, authorizer.principalOf(call), {
+        type: "destroy",
+        resourceType: PublicKey.type,
+        resourceId: id,
+        details: { public_key: { email: identity } },
+      });
+      return {};
     },
     listServiceAccounts: () => ({
       serviceAccounts: listAccounts(state).filter(({ kind }) => kind !== "user").map((account) =>

@@ -36,6 +36,13 @@ const ORDERS: Readonly<Partial<Record<Field, AuditQuery["orderBy"]>>> = {
   [Field.ACTOR]: "actor",
 };
 
+/** Event types that no event has here, so that a filter would hide all events of their kind. */
+const OMNI_EVENT_TYPES: readonly AuditLogEventType[] = [
+  AuditLogEventType.KUBECONFIG_ISSUANCE,
+  AuditLogEventType.TALOSCONFIG_ISSUANCE,
+  AuditLogEventType.OIDC_AUTHENTICATION,
+];
+
 /** The request fields that belong to follow mode. */
 const OF_FOLLOW = ["follow", "start_ts_ms", "from_id"];
 
@@ -114,6 +121,14 @@ function queryOf(request: ReadAuditLogRequest): AuditQuery {
   ) {
     throw invalid("the event type or the order is unknown");
   }
+  if (OMNI_EVENT_TYPES.includes(eventType)) {
+    throw invalid(
+      "sign-ins have the event type sign_in here, and issued credentials management_access; search for these texts",
+    );
+  }
+  if (orderByField === Field.CLIENT_IP) {
+    throw invalid("it cannot be sorted by the client's address");
+  }
   const actor = request.actor.trim();
   return {
     fromMs,
@@ -125,6 +140,7 @@ function queryOf(request: ReadAuditLogRequest): AuditQuery {
     resourceId: request.resourceId.trim(),
     cluster: request.clusterId.trim(),
     actor: actor === "" || actor === ANONYMOUS.identity ? actor : identityOf(actor),
+    address: request.clientIp.trim(),
     search: request.search,
     orderBy: ORDERS[orderByField],
     isDescending: orderByDir === AuditLogOrderByDir.DESC,

@@ -48,6 +48,7 @@ import {
   SiteSecret,
 } from "../../../resources/site/site.ts";
 import { safeguardsOf } from "./server_defaults.ts";
+import { isActive } from "../../../resources/inactive.ts";
 
 /** The types that move, in the order in which the target writes them. */
 export const MOVED_TYPES: readonly ResourceType[] = [
@@ -88,7 +89,7 @@ export function resourcesOf(state: StateView, name: string): RawResource[] {
     const ofMachines = type === ConfigPatch ? machines.map((id) => ({ [LABEL_MACHINE]: id })) : [];
     return [labels, ...ofMachines].flatMap((each) => state.snapshot(type, selectionOf(each)));
   });
-  return [...new Set(found)];
+  return [...new Set(found)].filter(isActive);
 }
 
 /** The hash by which two servers compare a SiteSecret; empty if there is none. */
