@@ -29,6 +29,7 @@ export interface Resources {
   "clusterbootstrapstatuses": Schemas["ClusterBootstrapStatuses.omni.sidero.dev"];
   "clustercanaries": Schemas["ClusterCanaries.batuta.altlinux.org"];
   "clusterclockstatuses": Schemas["ClusterClockStatuses.batuta.altlinux.org"];
+  "clusterconfigversioncontracts": Schemas["ClusterConfigVersionContracts.omni.sidero.dev"];
   "clusterconfigversions": Schemas["ClusterConfigVersions.omni.sidero.dev"];
   "clusterdestroystatuses": Schemas["ClusterDestroyStatuses.omni.sidero.dev"];
   "clusterdiagnostics": Schemas["ClusterDiagnostics.omni.sidero.dev"];
@@ -115,6 +116,7 @@ export interface Resources {
   "hostnamestatuses.net.talos.dev": Schemas["HostnameStatuses.net.talos.dev"];
   "identities": Schemas["Identities.omni.sidero.dev"];
   "identities.cluster.talos.dev": Schemas["Identities.cluster.talos.dev"];
+  "identitylabelrules": Schemas["IdentityLabelRules.omni.sidero.dev"];
   "identitylastactives": Schemas["IdentityLastActives.omni.sidero.dev"];
   "identitystatuses": Schemas["IdentityStatuses.omni.sidero.dev"];
   "imagefactoryauths": Schemas["ImageFactoryAuths.omni.sidero.dev"];
@@ -396,6 +398,7 @@ export interface Calls {
   "management.ManagementService/Omniconfig": { request: Schemas["google.protobuf.Empty"]; reply: Schemas["management.OmniconfigResponse"] };
   "management.ManagementService/RenewServiceAccount": { request: Schemas["management.RenewServiceAccountRequest"]; reply: Schemas["management.RenewServiceAccountResponse"] };
   "management.ManagementService/ResetNodeUniqueToken": { request: Schemas["management.ResetNodeUniqueTokenRequest"]; reply: Schemas["management.ResetNodeUniqueTokenResponse"] };
+  "management.ManagementService/RevokeServiceAccountKey": { request: Schemas["management.RevokeServiceAccountKeyRequest"]; reply: Schemas["google.protobuf.Empty"] };
   "management.ManagementService/Talosconfig": { request: Schemas["management.TalosconfigRequest"]; reply: Schemas["management.TalosconfigResponse"] };
   "management.ManagementService/UpdateUser": { request: Schemas["management.UpdateUserRequest"]; reply: Schemas["google.protobuf.Empty"] };
   "management.ManagementService/ValidateConfig": { request: Schemas["management.ValidateConfigRequest"]; reply: Schemas["google.protobuf.Empty"] };
@@ -437,6 +440,7 @@ export interface Schemas {
   "ClusterBootstrapStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterBootstrapStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterCanaries.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterCanariesSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterClockStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterClockStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterConfigVersionContracts.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterConfigVersionContractSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterConfigVersions.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterConfigVersionSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterDestroyStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.DestroyStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterDiagnostics.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterDiagnosticsSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -524,6 +528,7 @@ export interface Schemas {
   "HostnameStatuses.net.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.network.HostnameStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "Identities.cluster.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.cluster.IdentitySpec"]; protoSpec?: string; yamlSpec?: string };
   "Identities.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.IdentitySpec"]; protoSpec?: string; yamlSpec?: string };
+  "IdentityLabelRules.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.IdentityLabelRuleSpec"]; protoSpec?: string; yamlSpec?: string };
   "IdentityLastActives.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.IdentityLastActiveSpec"]; protoSpec?: string; yamlSpec?: string };
   "IdentityStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.IdentityStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ImageFactoryAuths.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ImageFactoryAuthSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -994,7 +999,7 @@ export interface Schemas {
   "batuta.RevokeTokenRequest": { id: string };
   "batuta.Risk": { id: string; cluster: string; code: string; message: string; advice: string; verdict: "RISK_VERDICT_WARNING" | "RISK_VERDICT_ACKNOWLEDGED" | "RISK_VERDICT_UNACKNOWLEDGED" | "RISK_VERDICT_REFUSED"; machines: string[]; count: number; isExisting: boolean };
   "batuta.RiskAcknowledgementSpec": { comment: string };
-  "batuta.RiskPolicySpec": { deletionProtection: boolean; canaryReboots: boolean; canaryDrains: boolean; automaticDefragmentation: boolean; keepReplicas: boolean; bootWithoutServer: boolean; requireAcknowledgement: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; parallelKubeletUpgrades: boolean; confirmDiskOverwrite: boolean; confirmUnrecognizedDisks: boolean; confirmRestrictedPorts: boolean; automaticPresets: boolean; strictSettings: boolean; confirmUntestedChanges: boolean; defaults: string; missingSettings: string[] };
+  "batuta.RiskPolicySpec": { deletionProtection: boolean; canaryReboots: boolean; canaryDrains: boolean; automaticDefragmentation: boolean; keepReplicas: boolean; bootWithoutServer: boolean; refusesUnknownTypes: boolean; requireAcknowledgement: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; parallelKubeletUpgrades: boolean; confirmDiskOverwrite: boolean; confirmUnrecognizedDisks: boolean; confirmRestrictedPorts: boolean; automaticPresets: boolean; strictSettings: boolean; confirmUntestedChanges: boolean; defaults: string; missingSettings: string[] };
   "batuta.RolloutBlocker": { kind: "RECONCILE" | "CONFIG" | "UPGRADE" | "HEALTH_GATE" | "MANIFESTS" | "CA_ROTATION" | "READINESS" | "REMOVAL"; id: string; message: string; isFailure: boolean };
   "batuta.RolloutCause": { type: string; id: string; name: string; verb: string; number: string; author: string; timeMs: number; manager: string; cluster: string };
   "batuta.RolloutChange": { kind: "CONFIG" | "PATCH" | "SECRET" | "SETTINGS" | "TALOS" | "IMAGE" | "KUBERNETES" | "REBOOT" | "ROTATION"; subject: string; revision: string };
@@ -1141,7 +1146,7 @@ export interface Schemas {
   "machine.MachineStatusEvent": { stage: "UNKNOWN" | "BOOTING" | "INSTALLING" | "MAINTENANCE" | "RUNNING" | "REBOOTING" | "SHUTTING_DOWN" | "RESETTING" | "UPGRADING"; status?: Schemas["machine.MachineStatusEvent.MachineStatus"] };
   "machine.MachineStatusEvent.MachineStatus": { ready: boolean; unmetConditions: Schemas["machine.MachineStatusEvent.MachineStatus.UnmetCondition"][] };
   "machine.MachineStatusEvent.MachineStatus.UnmetCondition": { name: string; reason: string };
-  "management.BootAssetURLRequest": { talosVersion: string; schematicId: string; standaloneUrl: boolean; bootAssetKind: "BOOT_ASSET_KIND_UNSET" | "BOOT_ASSET_KIND_PXE" | "BOOT_ASSET_KIND_ISO" | "BOOT_ASSET_KIND_DISK"; platform: string; architecture: string; format: string; secureBoot: boolean };
+  "management.BootAssetURLRequest": { talosVersion: string; schematicId: string; standaloneUrl: boolean; bootAssetKind: "BOOT_ASSET_KIND_UNSET" | "BOOT_ASSET_KIND_PXE" | "BOOT_ASSET_KIND_ISO" | "BOOT_ASSET_KIND_DISK"; platform: string; architecture: string; format: string; secureBoot: boolean; downloadTokenTtl?: string };
   "management.BootAssetURLResponse": { url: string; headers: Record<string, string>; imageFactoryHost: string; storageKey: string };
   "management.CreateJoinTokenRequest": { name: string; expirationTime?: string };
   "management.CreateJoinTokenResponse": { id: string };
@@ -1155,7 +1160,7 @@ export interface Schemas {
   "management.CreateUserResponse": { userId: string };
   "management.DestroyServiceAccountRequest": { name: string };
   "management.DestroyUserRequest": { email: string };
-  "management.GetMachineJoinConfigRequest": { useGrpcTunnel: boolean; joinToken: string };
+  "management.GetMachineJoinConfigRequest": { useGrpcTunnel: boolean; joinToken: string; machineLabels: Record<string, string> };
   "management.GetMachineJoinConfigResponse": { kernelArgs: string[]; config: string };
   "management.GetSupportBundleRequest": { cluster: string; encrypt: boolean; encryptionRecipients: string[]; encryptionNoDefaultRecipients: boolean };
   "management.GetSupportBundleResponse": { progress?: Schemas["management.GetSupportBundleResponse.Progress"]; bundleData: string; encryptionRecipients: string[] };
@@ -1182,12 +1187,13 @@ export interface Schemas {
   "management.MaintenanceUpgradeRequest": { machineId: string; version: string };
   "management.MaintenanceUpgradeResponse": Record<string, never>;
   "management.OmniconfigResponse": { omniconfig: string };
-  "management.ReadAuditLogRequest": { startTime: string; endTime: string; orderByField: "AUDIT_LOG_ORDER_BY_FIELD_UNSPECIFIED" | "AUDIT_LOG_ORDER_BY_FIELD_DATE" | "AUDIT_LOG_ORDER_BY_FIELD_EVENT_TYPE" | "AUDIT_LOG_ORDER_BY_FIELD_RESOURCE_TYPE" | "AUDIT_LOG_ORDER_BY_FIELD_RESOURCE_ID" | "AUDIT_LOG_ORDER_BY_FIELD_CLUSTER_ID" | "AUDIT_LOG_ORDER_BY_FIELD_ACTOR"; orderByDir: "AUDIT_LOG_ORDER_BY_DIR_UNSPECIFIED" | "AUDIT_LOG_ORDER_BY_DIR_ASC" | "AUDIT_LOG_ORDER_BY_DIR_DESC"; search: string; eventType: "AUDIT_LOG_EVENT_TYPE_UNSPECIFIED" | "AUDIT_LOG_EVENT_TYPE_CREATE" | "AUDIT_LOG_EVENT_TYPE_UPDATE" | "AUDIT_LOG_EVENT_TYPE_UPDATE_WITH_CONFLICTS" | "AUDIT_LOG_EVENT_TYPE_DESTROY" | "AUDIT_LOG_EVENT_TYPE_TEARDOWN" | "AUDIT_LOG_EVENT_TYPE_TALOS_ACCESS" | "AUDIT_LOG_EVENT_TYPE_K8S_ACCESS" | "AUDIT_LOG_EVENT_TYPE_AUDIT_LOG_ACCESS"; resourceType: string; resourceId: string; clusterId: string; actor: string; follow: boolean; startTsMs: string; fromId: string };
+  "management.ReadAuditLogRequest": { startTime: string; endTime: string; orderByField: "AUDIT_LOG_ORDER_BY_FIELD_UNSPECIFIED" | "AUDIT_LOG_ORDER_BY_FIELD_DATE" | "AUDIT_LOG_ORDER_BY_FIELD_EVENT_TYPE" | "AUDIT_LOG_ORDER_BY_FIELD_RESOURCE_TYPE" | "AUDIT_LOG_ORDER_BY_FIELD_RESOURCE_ID" | "AUDIT_LOG_ORDER_BY_FIELD_CLUSTER_ID" | "AUDIT_LOG_ORDER_BY_FIELD_ACTOR" | "AUDIT_LOG_ORDER_BY_FIELD_CLIENT_IP"; orderByDir: "AUDIT_LOG_ORDER_BY_DIR_UNSPECIFIED" | "AUDIT_LOG_ORDER_BY_DIR_ASC" | "AUDIT_LOG_ORDER_BY_DIR_DESC"; search: string; eventType: "AUDIT_LOG_EVENT_TYPE_UNSPECIFIED" | "AUDIT_LOG_EVENT_TYPE_CREATE" | "AUDIT_LOG_EVENT_TYPE_UPDATE" | "AUDIT_LOG_EVENT_TYPE_UPDATE_WITH_CONFLICTS" | "AUDIT_LOG_EVENT_TYPE_DESTROY" | "AUDIT_LOG_EVENT_TYPE_TEARDOWN" | "AUDIT_LOG_EVENT_TYPE_TALOS_ACCESS" | "AUDIT_LOG_EVENT_TYPE_K8S_ACCESS" | "AUDIT_LOG_EVENT_TYPE_AUDIT_LOG_ACCESS" | "AUDIT_LOG_EVENT_TYPE_KUBECONFIG_ISSUANCE" | "AUDIT_LOG_EVENT_TYPE_TALOSCONFIG_ISSUANCE" | "AUDIT_LOG_EVENT_TYPE_OIDC_AUTHENTICATION"; resourceType: string; resourceId: string; clusterId: string; actor: string; follow: boolean; startTsMs: string; fromId: string; clientIp: string };
   "management.ReadAuditLogResponse": { auditLog: string; id: string };
   "management.RenewServiceAccountRequest": { name: string; armoredPgpPublicKey: string };
   "management.RenewServiceAccountResponse": { publicKeyId: string };
   "management.ResetNodeUniqueTokenRequest": { id: string };
   "management.ResetNodeUniqueTokenResponse": Record<string, never>;
+  "management.RevokeServiceAccountKeyRequest": { name: string; publicKeyId: string };
   "management.TalosconfigRequest": { raw: boolean; breakGlass: boolean };
   "management.TalosconfigResponse": { talosconfig: string };
   "management.UpdateUserRequest": { email: string; role: string };
@@ -1219,6 +1225,7 @@ export interface Schemas {
   "specs.BMCConfigSpec": { config?: Schemas["specs.InfraMachineBMCConfigSpec"] };
   "specs.CertRefreshTickSpec": Record<string, never>;
   "specs.ClusterBootstrapStatusSpec": { bootstrapped: boolean; etcdMachines: string[]; createdAt?: string };
+  "specs.ClusterConfigVersionContractSpec": { version: string };
   "specs.ClusterConfigVersionSpec": { version: string; allowsEmbeddedDiscovery: boolean; initialVersion: string; bootsWithoutServer: boolean };
   "specs.ClusterDiagnosticsSpec": { nodes: Schemas["specs.ClusterDiagnosticsSpec.Node"][] };
   "specs.ClusterDiagnosticsSpec.Node": { id: string; numDiagnostics: number };
@@ -1239,9 +1246,9 @@ export interface Schemas {
   "specs.ClusterPermissionsSpec": { canAddMachines: boolean; canRemoveMachines: boolean; canRebootMachines: boolean; canUpdateKubernetes: boolean; canDownloadKubeconfig: boolean; canSyncKubernetesManifests: boolean; canUpdateTalos: boolean; canDownloadTalosconfig: boolean; canReadConfigPatches: boolean; canManageConfigPatches: boolean; canManageClusterFeatures: boolean; canDownloadSupportBundle: boolean; canReadMachineConfig: boolean; canManageMachineConfig: boolean; canReadKernelArgs: boolean; canManageKernelArgs: boolean; canReadMachinePendingUpdates: boolean; canReadKubernetesManifests: boolean };
   "specs.ClusterSecretsRotationStatusSpec": { phase: "OK" | "PRE_ROTATE" | "ROTATE" | "POST_ROTATE"; component: "NONE" | "TALOS_CA" | "KUBERNETES_CA"; error: string; step: string; status: string };
   "specs.ClusterSpec": { kubernetesVersion: string; talosVersion: string; features?: Schemas["specs.ClusterSpec.Features"]; backupConfiguration?: Schemas["specs.EtcdBackupConf"] };
-  "specs.ClusterSpec.Features": { enableWorkloadProxy: boolean; diskEncryption: boolean; useEmbeddedDiscoveryService: boolean; enableNodeAuditSkip: boolean; disablePublicDiscoveryService: boolean };
+  "specs.ClusterSpec.Features": { enableWorkloadProxy: boolean; diskEncryption: boolean; useEmbeddedDiscoveryService: boolean; enableNodeAuditSkip: boolean; disablePublicDiscoveryService: boolean; kubernetes: "FEATURE_STATE_UNSPECIFIED" | "FEATURE_STATE_ENABLED" | "FEATURE_STATE_DISABLED" };
   "specs.ClusterStatusMetricsSpec": { notReadyCount: number; phases: Record<string, number> };
-  "specs.ClusterStatusSpec": { available: boolean; machines?: Schemas["specs.Machines"]; phase: "UNKNOWN" | "SCALING_UP" | "SCALING_DOWN" | "RUNNING" | "DESTROYING"; ready: boolean; kubernetesAPIReady: boolean; controlplaneReady: boolean; hasConnectedControlPlanes: boolean; useEmbeddedDiscoveryService: boolean; talosVersion: string; kubernetesVersion: string; disablePublicDiscoveryService: boolean; initialTalosVersion: string; runningTalosVersion: string; runningKubernetesVersion: string };
+  "specs.ClusterStatusSpec": { available: boolean; machines?: Schemas["specs.Machines"]; phase: "UNKNOWN" | "SCALING_UP" | "SCALING_DOWN" | "RUNNING" | "DESTROYING"; ready: boolean; kubernetesAPIReady: boolean; controlplaneReady: boolean; hasConnectedControlPlanes: boolean; useEmbeddedDiscoveryService: boolean; talosVersion: string; kubernetesVersion: string; disablePublicDiscoveryService: boolean; initialTalosVersion: string; configVersionContract: string; kubernetesEnabled: boolean; etcdEnabled: boolean; runningTalosVersion: string; runningKubernetesVersion: string };
   "specs.ClusterTaintSpec": { lastIssued?: string };
   "specs.ClusterUUID": { uuid: string };
   "specs.ClusterWorkloadProxyStatusSpec": { numExposedServices: number };
@@ -1269,6 +1276,7 @@ export interface Schemas {
   "specs.FeaturesConfigSpec": { enableWorkloadProxying: boolean; etcdBackupSettings?: Schemas["specs.EtcdBackupSettings"]; embeddedDiscoveryService: boolean; auditLogEnabled: boolean; imageFactoryBaseUrl: string; userPilotSettings?: Schemas["specs.UserPilotSettings"]; stripeSettings?: Schemas["specs.StripeSettings"]; talosPreReleaseVersionsEnabled: boolean; imageFactoryPxeBaseUrl: string; account?: Schemas["specs.Account"]; isEnterpriseImageFactory: boolean; posthogSettings?: Schemas["specs.PosthogSettings"]; secondaryImageFactoryBaseUrl: string; secondaryImageFactoryPxeBaseUrl: string };
   "specs.GRPCTunnelConfigSpec": { enabled: boolean };
   "specs.Identity": { email: string };
+  "specs.IdentityLabelRuleSpec": { matchLabels: string[]; assignRole: string; updateOnEachLogin: boolean };
   "specs.IdentityLastActiveSpec": { lastActive?: string };
   "specs.IdentitySpec": { userId: string };
   "specs.IdentityStatusSpec": { userId: string; role: string; lastActive: string };
@@ -1339,8 +1347,8 @@ export interface Schemas {
   "specs.MachineRequestSpec": { talosVersion: string; overlay?: Schemas["specs.Overlay"]; extensions: string[]; kernelArgs: string[]; metaValues: Schemas["specs.MetaValue"][]; providerData: string; grpcTunnel: "UNSET" | "ENABLED" | "DISABLED" };
   "specs.MachineRequestStatusSpec": { id: string; stage: "UNKNOWN" | "PROVISIONING" | "PROVISIONED" | "FAILED"; error: string; status: string };
   "specs.MachineSetConfigStatusSpec": { configUpdatesAllowed: boolean; shouldResetGraceful: boolean; updateStrategy: "Unset" | "Rolling"; updateStrategyConfig?: Schemas["specs.MachineSetSpec.UpdateStrategyConfig"] };
-  "specs.MachineSetNodeSpec": Record<string, never>;
-  "specs.MachineSetSpec": { updateStrategy: "Unset" | "Rolling"; machineClass?: Schemas["specs.MachineSetSpec.MachineAllocation"]; bootstrapSpec?: Schemas["specs.MachineSetSpec.BootstrapSpec"]; deleteStrategy: "Unset" | "Rolling"; updateStrategyConfig?: Schemas["specs.MachineSetSpec.UpdateStrategyConfig"]; deleteStrategyConfig?: Schemas["specs.MachineSetSpec.UpdateStrategyConfig"]; machineAllocation?: Schemas["specs.MachineSetSpec.MachineAllocation"]; upgradeStrategy: "Unset" | "Rolling"; upgradeStrategyConfig?: Schemas["specs.MachineSetSpec.UpdateStrategyConfig"] };
+  "specs.MachineSetNodeSpec": { kubernetes: "FEATURE_STATE_UNSPECIFIED" | "FEATURE_STATE_ENABLED" | "FEATURE_STATE_DISABLED" };
+  "specs.MachineSetSpec": { updateStrategy: "Unset" | "Rolling"; machineClass?: Schemas["specs.MachineSetSpec.MachineAllocation"]; bootstrapSpec?: Schemas["specs.MachineSetSpec.BootstrapSpec"]; deleteStrategy: "Unset" | "Rolling"; updateStrategyConfig?: Schemas["specs.MachineSetSpec.UpdateStrategyConfig"]; deleteStrategyConfig?: Schemas["specs.MachineSetSpec.UpdateStrategyConfig"]; machineAllocation?: Schemas["specs.MachineSetSpec.MachineAllocation"]; upgradeStrategy: "Unset" | "Rolling"; upgradeStrategyConfig?: Schemas["specs.MachineSetSpec.UpdateStrategyConfig"]; kubernetes: "FEATURE_STATE_UNSPECIFIED" | "FEATURE_STATE_ENABLED" | "FEATURE_STATE_DISABLED" };
   "specs.MachineSetSpec.BootstrapSpec": { clusterUuid: string; snapshot: string };
   "specs.MachineSetSpec.MachineAllocation": { name: string; machineCount: number; allocationType: "Static" | "Unlimited" };
   "specs.MachineSetSpec.RollingUpdateStrategyConfig": { maxParallelism: number };
