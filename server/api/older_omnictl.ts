@@ -15,18 +15,25 @@ import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
 import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import { draftOf, peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import { isLowerVersion } from "../../lib/lang/version.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 import { SysVersion } from "../../resources/system/server.ts";
 import { headerOf } from "./browsers.ts";
 
 const FIRST_GRPC_OF_API_3 = "1.83.2";
 
-/** Creates the policy hook that computes the SysVersion for such a client. */
+/** The generation of Omni's client library that a caller uses; undefined for any other client. */
+export function omniClientOf(caller: Caller): "before1.11" | "from1.11" | undefined {
+  const grpc = /grpc-go\/(\S+)/.exec(headerOf(caller, "user-agent") ?? "")?.[1];
+  if (grpc === undefined) return undefined;
+  return isLowerVersion(grpc, FIRST_GRPC_OF_API_3) ? "before1.11" : "from1.11";
+}
+
+/** Creates the policy hook that computes the SysVersion for an older client. */
 export function createOlderVersion(state: StateView): NonNullable<AccessPolicy["computed"]> {
   return ({ type }, caller) => {
     if (type !== SysVersion.type) return undefined;
-    const grpc = /grpc-go\/(\S+)/.exec(headerOf(caller, "user-agent") ?? "")?.[1];
     const current = peekResource(state, SysVersion, "current");
-    if (!grpc || !isLowerVersion(grpc, FIRST_GRPC_OF_API_3) || !current) return undefined;
+    if (omniClientOf(caller) !== "before1.11" || !current) return undefined;
     const { metadata, protoSpec } = draftOf(SysVersion, current.metadata, {
       spec: {
         ...current.spec,

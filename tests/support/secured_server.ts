@@ -27,7 +27,7 @@ export interface Connection {
 export interface Secured extends Server, AsyncDisposable {
   readonly endpoint: string;
   /** Connects, unsigned without a signer. */
-  connect(signer?: Pick<Signer, "sign">): Connection;
+  connect(signer?: Pick<Signer, "sign">, userAgent?: string): Connection;
   /** Connects with a new key of an account. Creates the account if it does not exist. */
   as(name: string, role: Role, key?: Parameters<typeof enrol>[3]): Promise<Connection & Enrolled>;
 }
@@ -53,7 +53,7 @@ export async function startSecured(
   const server = await startServer(config, { log });
   const authority = `127.0.0.1:${server.apiPort}`;
   const channels: Channel[] = [];
-  const connect = (signer?: Pick<Signer, "sign">): Connection => {
+  const connect = (signer?: Pick<Signer, "sign">, userAgent?: string): Connection => {
     const channel = testTransport.open?.(server.apiPort, signer?.sign) ?? createChannel({
       dial: async (signal) => {
         const stream = await dialTcp({ hostname: "127.0.0.1", port: server.apiPort, signal });
@@ -62,6 +62,7 @@ export async function startSecured(
       },
       authority,
       sign: signer?.sign,
+      ...userAgent !== undefined && { userAgent },
     });
     channels.push(channel);
     const management = createClient(ManagementService, channel);

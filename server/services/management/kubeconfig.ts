@@ -3,6 +3,10 @@
 /**
  * Generates kubeconfig files: for the Kubernetes proxy, or with break-glass credentials.
  *
+ * From 1.11, Omni's client refuses a file for the proxy that has a CA. Such a client verifies the API
+ * with the system's trust store, as `kubectl` and its plugin do without a CA in the file. So it gets a
+ * file without one, unless the proxy has another private CA than the API.
+ *
  * @module
  */
 
@@ -10,6 +14,7 @@ import { durationMs } from "@bufbuild/protobuf/wkt";
 import { type IssuerOptions, OUT_OF_BAND } from "../../../access/issuer/oidc.ts";
 import type { TokenRequest, Tokens } from "../../../access/issuer/tokens.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import { formatHostPort } from "../../../lib/lang/host_port.ts";
 import type { KubeconfigRequest } from "../../../proto/gen/omni/management_pb.ts";
 import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
@@ -21,6 +26,7 @@ import {
 } from "../../../talos/config/secrets/kubeconfig.ts";
 import { pemToBase64 } from "../../../talos/config/secrets/pem.ts";
 import type { ManagementHandlers } from "../../api/management.ts";
+import { omniClientOf } from "../../api/older_omnictl.ts";
 import { requireGroups } from "../../proxy/kubernetes/admission.ts";
 import { breakGlass, type BreakGlassOptions, directAddresses } from "./break_glass.ts";
 import { instanceNameOf } from "./instance_name.ts";
@@ -118,6 +124,14 @@ async function proxied(
   requireGroups(authorizer, principal, cluster);
   tokens.uuidOf(cluster);
   const { url, caPem } = await openProxy();
+  const isStrict = omniClientOf(call) === "from1.11";
+  if (isStrict && caPem !== undefined && caPem !== options.api.caPem) {
+    throw new CodedError(
+      "failedPrecondition",
+      "The Kubernetes proxy has another CA than the API, and omnictl refuses a kubeconfig with a CA: " +
+        `run "${sh`batuta ctl kubeconfig ${cluster}`}" instead`,
+    );
+  }
   const userName = `${name}-${serviceAccount ? user : principal.identity}`;
   const order: TokenRequest = {
     principal,
@@ -131,9 +145,9 @@ async function proxied(
     contextName: serviceAccount ? userName : name,
     userName,
     server: url,
-    ...(caPem !== undefined && { ca: caPem }),
+    ...(caPem !== undefined && !isStrict && { ca: caPem }),
     user: signsIn
-      ? oidcUser(options, cluster, userName, request)
+      ? oidcUser(options, cluster, userName, request, isStrict)
       : { kind: "token", token: await issue(call, order) },
   };
 }
@@ -143,12 +157,16 @@ function oidcUser(
   cluster: string,
   userName: string,
   { grantType, oidcCacheBaseDir, oidcCacheIsolation }: KubeconfigRequest,
+  isStrict: boolean,
 ): KubeUser {
+  // The plugin opens a browser by default. Omni's client accepts a grant type only together with the
+  // redirect URL of a typed code, with which a browser would never return to the plugin.
+  const isTyped = grantType === "authcode-keyboard";
   const folder = userName.replace(/[^\w.@-]/g, "_");
   const flags = {
-    "certificate-authority-data": caPem && pemToBase64(caPem),
-    "grant-type": grantType,
-    "oidc-redirect-url": grantType === "authcode-keyboard" && OUT_OF_BAND,
+    "certificate-authority-data": !isStrict && caPem && pemToBase64(caPem),
+    "grant-type": isTyped && grantType,
+    "oidc-redirect-url": isTyped && OUT_OF_BAND,
     "token-cache-dir": oidcCacheIsolation
       ? `${oidcCacheBaseDir || "~/.kube/cache/oidc-login"}/${folder}`
       : oidcCacheBaseDir,
@@ -156,7 +174,7 @@ function oidcUser(
   const extraArgs = Object.entries(flags).flatMap(([flag, value]) =>
     value ? `--${flag}=${value}` : []
   );
-  return { kind: "oidc", issuerUrl, cluster, extraArgs };
+  return { kind: "oidc", issuerUrl, cluster, extraArgs, execVersion: isStrict ? "v1" : "v1beta1" };
 }
 
 async function direct(

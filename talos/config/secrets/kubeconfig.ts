@@ -16,6 +16,8 @@ export type KubeUser =
     readonly issuerUrl: string;
     /** The cluster's name at the issuer, if it differs from `clusterName`. */
     readonly cluster?: string;
+    /** The version of the ExecCredential. The default is `v1beta1`, which every plugin writes. */
+    readonly execVersion?: "v1" | "v1beta1";
     readonly extraArgs?: readonly string[];
   };
 
@@ -70,7 +72,7 @@ function storedUser(user: KubeUser, clusterName: string): YamlValue {
     case "oidc":
       return {
         exec: {
-          apiVersion: "client.authentication.k8s.io/v1beta1",
+          apiVersion: `client.authentication.k8s.io/${user.execVersion ?? "v1beta1"}`,
           args: [
             "oidc-login",
             "get-token",
