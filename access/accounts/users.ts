@@ -199,8 +199,7 @@ export function setGrantedRole(
 ): Promise<{ readonly before: Role; readonly isKept: boolean }> {
   return withAccountLock(state, async () => {
     const account = getAccount(state, name);
-    const stored = peekResource(state, User, account.userId)?.metadata.annotations;
-    const base = findRole(stored?.[ANNOTATION_BASE_ROLE] ?? account.role) ?? "None";
+    const base = baseRoleOf(state, account);
     const role = higherRole(base, granted);
     const isKept = role !== "Admin" && isLastAdmin(state, account);
     if (role !== account.role && !isKept) {
@@ -209,6 +208,12 @@ export function setGrantedRole(
     }
     return { before: account.role, isKept };
   });
+}
+
+/** The role of a user without label rules. */
+export function baseRoleOf(state: StateView, { userId, role }: Account): Role {
+  const stored = peekResource(state, User, userId)?.metadata.annotations;
+  return findRole(stored?.[ANNOTATION_BASE_ROLE] ?? role) ?? "None";
 }
 
 /** Replaces the labels that an identity provider gave. Throws `notFound`. */

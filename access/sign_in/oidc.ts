@@ -193,5 +193,14 @@ function assertionOf(claims: Claims, settings: OidcSettings): Assertion {
     email,
     isVerified,
     labels: Object.fromEntries(labels),
+    unknownLabels: settings.labelClaims.filter((claim) => isLeftOut(claims, claim))
+      .map((claim) => `${OIDC_LABEL_PREFIX}${claim}/`),
   };
+}
+
+/** Entra ID replaces more than 200 groups by a distributed claim, or by `hasgroups`. */
+function isLeftOut(claims: Claims, claim: string): boolean {
+  if (claim in claims) return false;
+  return Object.hasOwn(claims._claim_names ?? {}, claim) ||
+    claim === "groups" && String(claims.hasgroups) === "true";
 }

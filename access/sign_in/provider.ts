@@ -16,6 +16,7 @@ import { setLabels } from "../accounts/users.ts";
 import { type Actions, findCookie, formatCookie, redirect } from "./browser.ts";
 import { sourceOf } from "./limits.ts";
 import { parseEmail } from "./email.ts";
+import { refuseGroupOverage } from "./group_overage.ts";
 import type { Links } from "./links.ts";
 import { type Change, findPerson, isLocal } from "./people.ts";
 import { createAtSignIn, grantRole, type NewUsers, roleByRules } from "./role_rules.ts";
@@ -33,6 +34,8 @@ export interface Assertion {
   readonly isVerified: boolean;
   /** Labels for the selectors of the access policy. */
   readonly labels: Readonly<Record<string, string>>;
+  /** The prefixes of labels that are unknown, because the provider left out too long a list. */
+  readonly unknownLabels?: readonly string[];
 }
 
 /** One sign-in attempt at a provider. */
@@ -151,10 +154,11 @@ async function enter(
   site: SignInContext,
   { links, createUsers, localAccounts }: SsoOptions,
   request: HttpRequest,
-  { issuer, subject, email, isVerified, labels }: Assertion,
+  { issuer, subject, email, isVerified, labels, unknownLabels = [] }: Assertion,
   link: string,
 ): Promise<string> {
   const identity = parseEmail(email);
+  refuseGroupOverage(site.state, createUsers, identity, unknownLabels);
   // Providers reassign the addresses of former users, and let users change their address.
   const change: Change = ({ subjects }) => {
     if ((subjects[issuer] ??= subject) === subject) return;

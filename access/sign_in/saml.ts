@@ -51,6 +51,9 @@ const EMAIL_ATTRIBUTES = [
   "http://schemas.xmlsoap.org/ws/2005/05/identity/claims/emailaddress",
 ];
 
+/** Entra ID replaces more than 150 groups by this attribute. */
+const ENTRA_GROUPS_LINK = "http://schemas.microsoft.com/claims/groups.link";
+
 const DEFAULT_LABEL_RULES = {
   "Role": "role",
   "role": "role",
@@ -128,11 +131,22 @@ async function assertionOf(profile: Profile, settings: SamlSettings): Promise<As
   const labels = Object.entries({ ...DEFAULT_LABEL_RULES, ...labelRules }).flatMap(([name, key]) =>
     valuesOf(name).map((value) => [`${SAML_LABEL_PREFIX}${key}/${value}`, ""])
   );
+  // The attribute of the groups can have any name, so each one that is absent may be it.
+  const absent = valuesOf(ENTRA_GROUPS_LINK).length === 0
+    ? []
+    : Object.entries(labelRules).filter(([name]) => valuesOf(name).length === 0);
   // A transient NameID is different at each sign-in.
   const isAddress = nameID === "" || nameIDFormat === TRANSIENT ||
     foldCase(nameID) === foldCase(email);
   const subject = isAddress ? foldCase(email) : nameID;
-  return { issuer, subject, email, isVerified: true, labels: Object.fromEntries(labels) };
+  return {
+    issuer,
+    subject,
+    email,
+    isVerified: true,
+    labels: Object.fromEntries(labels),
+    unknownLabels: absent.map(([, key]) => `${SAML_LABEL_PREFIX}${key}/`),
+  };
 }
 
 /** Creates the SAML implementation of `IdentityProvider`. */

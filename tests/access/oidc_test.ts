@@ -77,6 +77,16 @@ Deno.test("OIDC creates a user only for a verified address, with the role of a g
     desk.claims = { ...ANN_CLAIMS, groups: [group] };
     strictEqual(await signIn(ann), `${ANN} ${role}`);
   }
+  const sources = { src1: { endpoint: "https://graph.example.org/getMemberObjects" } };
+  const overages = [{ _claim_names: { groups: "src1" }, _claim_sources: sources }, {
+    hasgroups: true,
+  }];
+  for (const overage of overages) {
+    desk.claims = { ...ANN_CLAIMS, ...overage };
+    match(await signIn(ann), /group overage/);
+  }
+  desk.claims = ANN_CLAIMS;
+  strictEqual(await signIn(ann), `${ANN} None`);
 });
 
 Deno.test("OIDC takes Entra ID's xms_edov in place of email_verified", async () => {

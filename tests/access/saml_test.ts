@@ -98,6 +98,7 @@ Deno.test({
         Object.keys(getAccount(server.state, BOB).labels).filter((key) => key.includes("/")).sort(),
         ["saml.omni.sidero.dev/groups/007", OPS],
       );
+      match(await post(browser, await ask(browser, { variant: "group overage" })), /group overage/);
       strictEqual(await post(browser, await ask(browser, {}, ["007"])), "None");
     });
 

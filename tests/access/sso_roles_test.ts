@@ -12,7 +12,7 @@ import {
 import { reloadPrincipal } from "../../access/permissions/principal.ts";
 import type { Assertion } from "../../access/sign_in/provider.ts";
 import type { NewUsers } from "../../access/sign_in/role_rules.ts";
-import { createResource, listResources } from "../../lib/cosi/typed.ts";
+import { createResource, listResources, removeResource } from "../../lib/cosi/typed.ts";
 import { ACCESS_POLICY_ID, AccessPolicy } from "../../resources/auth/access_policy.ts";
 import { PublicKey } from "../../resources/auth/accounts.ts";
 import { SamlLabelRule } from "../../resources/auth/label_rule.ts";
@@ -123,6 +123,25 @@ Deno.test("rules never lower a role that an Admin set, or demote the last Admin"
   strictEqual(await site.signIn(BOB, ["ops"]), "Operator");
   await setRole(site.state, BOB, "Reader");
   strictEqual(await site.signIn(BOB, []), "Reader");
+});
+
+Deno.test("a user whose groups are unknown is refused only if a rule reads them", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const site = await startSso(cleanup, { domains: ["example.org"] });
+  const overage = { unknownLabels: [label("")] };
+  await createAccount(site.state, { identity: ANN, role: "Admin" });
+  match(await site.signIn(BOB, [], overage), /group overage.*Groups assigned to the application/);
+  strictEqual(findAccount(site.state, BOB), undefined);
+  strictEqual(await site.signIn(BOB, ["admins"]), "Admin");
+  match(await site.signIn(BOB, [], overage), /group overage/);
+  strictEqual(getAccount(site.state, BOB).role, "Admin");
+  strictEqual(await site.signIn(ANN, [], overage), "Admin");
+  for (const id of ["admins", "ops"]) await removeResource(site.state, SamlLabelRule, id);
+  strictEqual(await site.signIn(BOB, [], overage), "None");
+  const userGroups = { staff: { users: [{ labelSelectors: [`!${label("interns")}`] }] } };
+  const rules = [{ users: ["group/staff"], clusters: ["prod"], role: "Operator" }];
+  await createResource(site.state, AccessPolicy, ACCESS_POLICY_ID, { spec: { userGroups, rules } });
+  match(await site.signIn(BOB, [], overage), /group overage/);
 });
 
 Deno.test("a user who can sign in without the provider gets no role from groups", async () => {

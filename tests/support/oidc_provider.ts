@@ -62,7 +62,7 @@ export async function startWithProvider(
     }],
     jwks: { keys: [privateKey.export({ format: "jwk" })] },
     pkce: { required: () => true },
-    claims: { email: ["email", "email_verified", "xms_edov"], groups: ["groups"] },
+    claims: { email: ["email", "email_verified", "xms_edov"], groups: ["groups", "hasgroups"] },
     conformIdTokenClaims: !hasFullIdToken,
     features: { devInteractions: { enabled: false } },
     ttl: { Interaction: 600, Session: 600, Grant: 600, AccessToken: 600, IdToken: 600 },

@@ -83,6 +83,11 @@ func respond(idp saml.IdentityProvider, r *http.Request) saml.IdpAuthnRequestFor
 		values := []saml.AttributeValue{{Type: "xs:string", Value: group}}
 		session.CustomAttributes = append(session.CustomAttributes, saml.Attribute{Name: "memberOf", Values: values})
 	}
+	// What Entra ID sends in place of too many groups.
+	if variant == "group overage" {
+		values := []saml.AttributeValue{{Type: "xs:string", Value: elsewhere}}
+		session.CustomAttributes = []saml.Attribute{{Name: "http://schemas.microsoft.com/claims/groups.link", Values: values}}
+	}
 	check(saml.DefaultAssertionMaker{}.MakeAssertion(request, session))
 	assertion := request.Assertion
 	switch variant {
