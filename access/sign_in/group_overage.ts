@@ -10,17 +10,16 @@
  */
 
 import { CodedError } from "../../lib/base/errors.ts";
-import { listResources, type StateView } from "../../lib/cosi/typed.ts";
-import { SamlLabelRule } from "../../resources/auth/saml_label_rule.ts";
+import type { StateView } from "../../lib/cosi/typed.ts";
 import { findPolicy } from "../accounts/orphans.ts";
 import { baseRoleOf, findAccount } from "../accounts/users.ts";
-import type { NewUsers } from "./role_rules.ts";
+import { listRules, type NewUsers } from "./role_rules.ts";
 
 /** The label selectors that decide a user's rights at this sign-in. */
 function selectorsOf(state: StateView, createUsers: NewUsers, isNew: boolean): string[] {
   return [
     ...isNew ? createUsers.labels : [],
-    ...listResources(state, SamlLabelRule).map(({ spec }) => spec)
+    ...listRules(state)
       .filter(({ updateOnEachLogin }) => updateOnEachLogin || isNew)
       .flatMap(({ matchLabels }) => matchLabels),
     ...Object.values(findPolicy(state)?.spec.userGroups ?? {})

@@ -48,7 +48,8 @@ function matches(labels: Labels, text: string): boolean {
   }
 }
 
-function listRules(state: StateView): Omit<IdentityLabelRuleSpec, "$typeName">[] {
+/** The label rules of both types that are in force. */
+export function listRules(state: StateView): Omit<IdentityLabelRuleSpec, "$typeName">[] {
   return [
     ...listResources(state, IdentityLabelRule).filter(isActive).map(({ spec }) => ({
       ...spec,
