@@ -17,6 +17,7 @@ import {
 } from "../../../talos/config/effects/settings.ts";
 import { nameSettings, WHEN } from "../../../talos/config/effects/warnings.ts";
 import { isNewerThanSchema } from "../../../talos/config/schema/unknown_document.ts";
+import { listUnknownFields } from "../../../talos/config/schema/unknown_fields.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import { CheckReason } from "../../../resources/reasons/check.ts";
@@ -94,15 +95,18 @@ function describeEtcdRestart(
 }
 
 function whyReboot(
-  { config, wanted }: ChangedNode,
+  { config, wanted, live }: ChangedNode,
   version: string,
   changes: readonly SettingChange[],
   risks: readonly Risk[],
 ): string | undefined {
+  const documents = parseDocuments(config);
+  // Talos refuses an unknown field of a base, so no node has it.
+  const refused = live ? [] : listUnknownFields(documents).map(({ id }) => id);
   const fields = needsExplicitReboot(version) ? [] : rebootingChanges(
-    { documents: parseDocuments(config) },
+    { documents },
     { documents: parseDocuments(wanted) },
-  );
+  ).filter((field) => !refused.includes(field));
   if (fields.length > 0) return `Talos reboots the node for the change of ${listedNames(fields)}`;
   const own = changes.filter((change) => needsRebootByServer([change], version));
   if (own.length === 0 && nodeChangeOf(risks) !== "identity") return undefined;

@@ -84,7 +84,8 @@ Deno.test("the revert of a change that Talos cannot run passes", async () => {
       `machine:\n${mistake}\n`,
     );
     await expect(1, BASE, broken);
-    await expect(0, broken, cluster([], otherBundle));
+    const revert = await expect(0, broken, cluster([], otherBundle));
+    assert.doesNotMatch(revert, /reboots the node|hidden-value/);
     assert.match(await expect(1, broken, cluster([BAD_FLAG])), /max-podz/);
   }
 });
