@@ -3,7 +3,7 @@
 /** Makes a base that Talos cannot load comparable, so that its correction is checked. @module */
 
 import { isDeepStrictEqual } from "node:util";
-import { writeYaml, type YamlValue } from "../../../lib/lang/yaml/write.ts";
+import { joinDocuments, writeYaml, type YamlValue } from "../../../lib/lang/yaml/write.ts";
 import { isRecord, parseDocuments } from "../../../talos/config/documents.ts";
 import { listConfigErrors } from "../../../talos/config/validate/validate.ts";
 import { whyConfigUnread } from "../node_config.ts";
@@ -20,7 +20,7 @@ function treeOf(config: string): Tree {
 }
 
 function textOf(tree: Tree): string {
-  return Object.values(tree).map((document) => writeYaml(document as YamlValue)).join("---\n");
+  return joinDocuments(Object.values(tree).map((document) => writeYaml(document as YamlValue)));
 }
 
 function listDifferences(one: unknown, other: unknown): string[][] {
