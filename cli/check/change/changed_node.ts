@@ -2,6 +2,7 @@
 
 /** A node with the configuration that it would get, validated as Talos would. @module */
 
+import type { VersionChange } from "../../../controllers/lifecycle/upgrade/rejections.ts";
 import { isLowerVersion, parseVersion, versionOfImage } from "../../../lib/lang/version.ts";
 import { installerOf } from "../../../talos/config/adoption/findings.ts";
 import { type ConfigModel, encodeConfig, loadConfig } from "../../../talos/config/config_load.ts";
@@ -41,6 +42,13 @@ export function unchanged(
 /** The later of the versions that a node runs before and after the change. */
 export function newestTalosOf({ talosVersion, target = talosVersion }: ChangedNode): string {
   return isLowerVersion(target, talosVersion) ? talosVersion : target;
+}
+
+/** Without a cluster, the platform is unknown, and only the rules of all platforms apply. */
+export function upgradeOf(
+  { talosVersion: from, target: to = from, live }: ChangedNode,
+): VersionChange {
+  return { from, to, isMetal: live?.platform === "metal" };
 }
 
 /** The Talos version in the tag of a configuration's installer. */

@@ -122,3 +122,16 @@ Deno.test("a Talos upgrade warns of what the new image would lose", async () => 
     assert.deepEqual(found.map(({ code }) => code), expected, JSON.stringify(node));
   }
 });
+
+Deno.test("the pre-checks of a new version have the rules of the node's platform", async () => {
+  const image = { bootsUki: true, schematic: "", text: "", extensions: [] };
+  const refusalsOn = async (platform: string): Promise<string> => {
+    const node = { platform, image };
+    const proposal = { patches: [], talos: "1.13.9", kubernetes: undefined, secrets: [] };
+    const { lines } = await previewProposal(clusterOf(configWith(""), "1.14.9", node), proposal);
+    return lines.filter(({ code }) => code === "TalosPreCheckFailed")
+      .map(({ message }) => message).join();
+  };
+  assert.match(await refusalsOn("metal"), /machine.install/);
+  assert.equal(await refusalsOn("aws"), "");
+});

@@ -10,8 +10,13 @@ const bundle = await newBundle();
 const UNCLEAN = "{apiVersion: v1alpha1, kind: ExtensionServiceConfig, name: nut, " +
   "configFiles: [{content: a, mountPath: /etc//nut}]}";
 
-/** Checks a change of the installer from 1.14.9, and of the patches. */
-async function upgrade(to: string, before: readonly string[], after: readonly string[] = before) {
+/** Checks a change of the installer, and of the patches. */
+async function upgrade(
+  to: string,
+  before: readonly string[],
+  after: readonly string[] = before,
+  from = "1.14.9",
+) {
   await using cleanup = new AsyncDisposableStack();
   const root = cleanup.adopt(
     await Deno.makeTempDir(),
@@ -24,7 +29,7 @@ async function upgrade(to: string, before: readonly string[], after: readonly st
     Deno.writeTextFileSync(path, renderConfig(bundle, "controlplane", [installer, ...patches]));
     return [path];
   };
-  const report = await reportOnFiles(write("base", "1.14.9", before), {
+  const report = await reportOnFiles(write("base", from, before), {
     config: write("new", to, after),
   });
   const findings = report.findings.filter(({ status }) =>
@@ -55,4 +60,11 @@ Deno.test("check names what the new version changes, if that concerns a node", a
   assert.equal(code, 0);
   assert.match(findings, /^TalosBehaviorChanges .*Talos 1.15 no longer loads IPVS/m);
   assert.doesNotMatch((await upgrade("1.15.0", [])).findings, /TalosBehaviorChanges/);
+});
+
+Deno.test("check puts the removal of a flag before the upgrade that it would break", async () => {
+  const flag = ["cluster: {etcd: {extraArgs: {cipher-suites: a}}}"];
+  const { code, findings } = await upgrade("1.14.9", flag, [], "1.13.9");
+  assert.equal(code, 0, findings);
+  assert.match(findings, /^ConfigBeforeUpgrade .*--cipher-suites/m);
 });

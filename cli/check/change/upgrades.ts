@@ -18,7 +18,7 @@ import { readPlacementNode } from "../../../adapters/kubernetes/placement_object
 import { isUnknownTalos } from "../../../resources/talos/minors.ts";
 import { uncheckedOn } from "../unknown_talos.ts";
 import { reportImageRisks } from "./image.ts";
-import { type ChangedNode } from "./changed_node.ts";
+import { type ChangedNode, upgradeOf } from "./changed_node.ts";
 import { type LiveCluster, type LiveNode } from "../live_cluster.ts";
 import { CheckReason } from "../../../resources/reasons/check.ts";
 import {
@@ -154,7 +154,7 @@ function reportTalosVersion(
       return [
         ...isUnknownTalos(target)
           ? []
-          : refused(whyVersionUnfit(target, { talos, bootsUki, config })),
+          : refused(whyVersionUnfit(config, upgradeOf(node), bootsUki)),
         ...checkDowngrade("Talos", talos, target),
         ...linesOf(
           "info",

@@ -35,9 +35,7 @@ export function whyUnfit(
     return "the machine runs from boot media and has no installed Talos to upgrade";
   }
   const bootsUki = status?.spec.securityState?.bootedWithUki === true;
-  const change = versionChangeOf(seen.talos, wanted.talos, status);
-  return whyNoTalosStep(seen.talos, wanted.talos) ??
-    whyLosesKernelArgs(wanted.talos, bootsUki, config) ?? whyConfigUnfit(config, change);
+  return whyVersionUnfit(config, versionChangeOf(seen.talos, wanted.talos, status), bootsUki);
 }
 
 /** A change of the version on the platform of a machine. */
@@ -57,13 +55,12 @@ export function whyConfigUnfit(config: string, change: VersionChange): string | 
 
 /** Why a Talos version would fail on an installed machine; absent if the version fits. */
 export function whyVersionUnfit(
-  wanted: string,
-  { talos, bootsUki, config }: Readonly<{ talos: string; bootsUki: boolean; config: string }>,
+  config: string,
+  change: VersionChange,
+  bootsUki: boolean,
 ): string | undefined {
-  return whyNoTalosStep(talos, wanted) ??
-    whyLosesKernelArgs(wanted, bootsUki, config) ??
-    whyStopsControlPlane(config, talos, wanted) ??
-    whyRejected(config, { from: talos, to: wanted });
+  return whyNoTalosStep(change.from, change.to) ??
+    whyLosesKernelArgs(change.to, bootsUki, config) ?? whyConfigUnfit(config, change);
 }
 
 /** The value at a path in the `v1alpha1` document of a machine configuration. */
