@@ -79,7 +79,9 @@ export async function runEtcdProcess(
   const { etcd } = cluster;
   const version = etcdVersionOf(boot);
   const extraArgs = asTree(sectionOf(boot, "etcd").extraArgs);
-  const flags = Object.keys(extraArgs);
+  const flags = Object.entries(extraArgs).flatMap(([name, values]) =>
+    [values].flat().map((value) => `${name}=${value}`)
+  );
   const error = flagError("etcd", version, flags) ?? etcd.versionError(id, version);
   if (error !== undefined) {
     etcd.stop(id);

@@ -4,8 +4,7 @@
 
 import { parseRelease } from "../../lib/lang/version.ts";
 import { isRecentTalos } from "../versions.ts";
-import { ETCD_FLAGS } from "../../talos/config/flag_names.ts";
-import { type FlagComponent, hasFlag } from "../../talos/config/flag_versions.ts";
+import { type FlagComponent, hasFlag, listEtcdFlags } from "../../talos/config/flag_versions.ts";
 
 /** A program whose flags are checked. */
 export type Program = FlagComponent | "etcd";
@@ -17,6 +16,14 @@ function valueError(name: string, value: string): string | undefined {
   }
   return name === "log-flush-frequency" && !/^(?:0|(?:[\d.]+(?:[nu\u00b5m]?s|[mh]))+)$/.test(value)
     ? `time: invalid duration "${value}"`
+    : undefined;
+}
+
+/** One flag stands for all whose values etcd parses. */
+function etcdFlagError(minor: number, name: string, value: string): string | undefined {
+  if (!listEtcdFlags(minor).includes(name)) return `flag provided but not defined: -${name}`;
+  return name === "heartbeat-interval" && !/^\d+$/.test(value)
+    ? `invalid value "${value}" for flag -${name}: parse error`
     : undefined;
 }
 
@@ -34,8 +41,9 @@ export function flagError(
   for (const flag of flags) {
     const [name = "", value = "0"] = flag.split("=");
     if (program === "etcd") {
-      if (ETCD_FLAGS.has(name)) continue;
-      return `flag provided but not defined: -${name}`;
+      const error = etcdFlagError(minor, name, value);
+      if (error) return error;
+      continue;
     }
     if (!hasFlag(program, minor, name)) return `Error: unknown flag: --${name}`;
     const error = valueError(name, value);

@@ -11,6 +11,8 @@ Deno.test("flagError() names the first flag that a version does not have", () =>
   assert.match(flagError("kube-scheduler", "v1.34.1", flags) ?? "", /unknown flag: --max_pods/);
   assert.match(flagError("kubelet", "v1.34.1", ["max-pods=1k"]) ?? "", /invalid argument "1k"/);
   assert.match(flagError("etcd", "3.6.5", ["constructor"]) ?? "", /not defined: -constructor/);
+  assert.equal(flagError("etcd", "3.6.5", ["experimental-memory-mlock"]), undefined);
+  assert.match(flagError("etcd", "3.7.5", ["experimental-memory-mlock"]) ?? "", /not defined/);
 });
 
 const programs = findKubernetesPrograms();

@@ -110,7 +110,7 @@ export const RiskReason = defineReasons({
     approve("Approve the risk, if the machine gets its network in another way."),
   ),
   UnknownFlag: risk(
-    "The kubelet or a control plane component would get an extra argument that its version does not have. It only warns for a custom image, or a version whose flags are unknown.",
+    "The kubelet, etcd or a control plane component would get an extra argument that its version does not have. It only warns for a custom image, or a version whose flags are unknown.",
     "Correct or remove the flag in the config patch.",
     Fitted.undoWaitingConfig,
   ),

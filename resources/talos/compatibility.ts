@@ -35,7 +35,7 @@ export function whyNoTalosStep(from: string, to: string): string | undefined {
 }
 
 /** The etcd minor version that a Talos version ships; `undefined` for an unknown Talos. */
-function etcdOfTalos(talos: string): string | undefined {
+export function etcdOfTalos(talos: string): string | undefined {
   const minor = talosMinor(talos);
   return TALOS_MINORS.find((known) => minor >= 0 && known.minor >= minor)?.etcd;
 }

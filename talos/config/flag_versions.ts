@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Which command-line flags each minor version of Kubernetes has, from its source. @module */
+/** Which command-line flags each minor version of Kubernetes and etcd has, from their source. @module */
 
 import {
   API_SERVER_FLAGS,
   CONTROLLER_MANAGER_FLAGS,
+  ETCD_FLAGS,
   KUBELET_FLAGS,
   SCHEDULER_FLAGS,
 } from "./flag_names.ts";
@@ -18,6 +19,15 @@ type FlagChanges = Readonly<Partial<Record<Component, Readonly<Record<number, st
 
 const OLDEST_MINOR = 30;
 const NEWEST_MINOR = 38;
+
+/** The minor versions of etcd 3 whose flags are known. */
+export const ETCD_MINORS = { oldest: 5, newest: 7 } as const;
+
+/** The flags that each minor version of etcd 3 is the first to lack. */
+const REMOVED_ETCD_FLAGS = [
+  [6, /^(?:enable-v2|experimental-enable-v2v3|proxy(?:-.+)?)$/],
+  [7, /^experimental-/],
+] as const;
 
 const FLAGS_OF_34: Readonly<Record<FlagComponent, ReadonlySet<string>>> = {
   "kube-apiserver": API_SERVER_FLAGS,
@@ -112,4 +122,11 @@ export function listFlags(component: FlagComponent, minor: number): string[] {
     .flatMap((names) => names.split(/\s+/));
   return [...FLAGS_OF_34[component].union(new Set(changed))]
     .filter((flag) => hasFlag(component, minor, flag));
+}
+
+/** The flags of a minor version of etcd 3. Those that 3.6 added count for 3.5 too. */
+export function listEtcdFlags(minor: number): string[] {
+  return [...ETCD_FLAGS].filter((flag) =>
+    !REMOVED_ETCD_FLAGS.some(([since, names]) => minor >= since && names.test(flag))
+  );
 }

@@ -24,7 +24,11 @@ const CASES = [
     /^invalid argument "oops" for "--log-flush-frequency" flag: time: invalid duration "oops"$/,
   ],
   ["cri", BAD_CONTAINERD, /^RunPodSandbox failed: .*for systemd cgroups/],
-  ["etcd", "cluster: {etcd: {extraArgs: {oops: x}}}", /^flag provided but not defined: -oops$/],
+  [
+    "etcd",
+    "cluster: {etcd: {extraArgs: {heartbeat-interval: oops}}}",
+    /^invalid value "oops" for flag -heartbeat-interval: parse error$/,
+  ],
 ] as const;
 
 for (const [component, patch, error] of CASES) {

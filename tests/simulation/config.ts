@@ -25,6 +25,11 @@ export const KEYS: Readonly<Record<Program, string>> = {
   etcd: "etcd",
 };
 
+/** A flag that a component has, and whose value it parses. An unknown flag would be held as a risk. */
+export function parsedFlagOf(program: Program): string {
+  return program === "etcd" ? "heartbeat-interval" : "log-flush-frequency";
+}
+
 /** Settings with which everything works. */
 export const INITIAL_SETTINGS: Settings = {
   udev: 0,

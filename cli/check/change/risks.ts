@@ -104,6 +104,7 @@ function findRisks(node: Summarized, members: Members, network: Network | undefi
       peers: members.peers.filter((peer) => peer.node !== node),
       network,
       node: { name: nodename, domain: domainname, addresses },
+      talosVersion: newestTalosOf(node),
       reported: live && {
         platform: live.platform ?? "",
         cmdline: live.cmdline ?? "",

@@ -154,3 +154,8 @@ Deno.test("no rule of an older version is a fact about an unknown Talos", async 
     );
   }
 });
+
+Deno.test("a flag that etcd does not have is serious", async () => {
+  const flag = "cluster: {etcd: {extraArgs: {election-timout: '5000'}}}";
+  assert.match(await expect(1, BASE, cluster([flag])), /SERIOUS +cp: etcd 3.6 has no flag/);
+});

@@ -47,6 +47,8 @@ export interface ConfigRiskFacts {
   /** Flannel is disabled, but has not been deleted. */
   readonly runsFlannel?: boolean | undefined;
   readonly node?: NodeFacts;
+  /** It decides the version of etcd. */
+  readonly talosVersion?: string;
   /** Absent if only the configurations are known. */
   readonly reported?: ReportedNetwork | undefined;
   /** The wanted node name, if another member has or wants it. */
@@ -117,7 +119,7 @@ export function findConfigRisks(facts: ConfigRiskFacts): Risk[] {
     // A rollback restores settings that the machine has run.
     ...facts.isRollback ? [] : [
       ...findUnknownDocumentRisks(wanted.unknown, applied?.unknown, !own),
-      ...findFlagRisks(wanted.unknownFlags, applied?.unknownFlags),
+      ...findFlagRisks(wanted, applied, facts.talosVersion),
       ...findConnectivityRisks(wanted, applied ?? summarizeRedacted(""), facts.reported),
     ],
     ...facts.isRollback && own

@@ -4,10 +4,15 @@
 
 import { findNearest } from "../../../lib/base/nearest.ts";
 import { kubernetesRepository } from "../../../lib/lang/distribution.ts";
+import { parseRelease, versionOfImage } from "../../../lib/lang/version.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
+import { etcdOfTalos } from "../../../resources/talos/compatibility.ts";
+import type { EtcdSettings } from "../../../talos/config/documents.ts";
 import {
+  ETCD_MINORS,
   type FlagComponent,
   hasFlag,
+  listEtcdFlags,
   listFlags,
   nearestFlagMinor,
 } from "../../../talos/config/flag_versions.ts";
@@ -17,7 +22,7 @@ import { type Documents, isControlPlane } from "./fields.ts";
 
 /** An extra argument that the known flags of its component lack. */
 export interface UnknownFlag {
-  readonly component: FlagComponent;
+  readonly component: FlagComponent | "etcd";
   readonly flag: string;
   /** The version whose flags were compared. */
   readonly minor: number;
@@ -25,6 +30,13 @@ export interface UnknownFlag {
   readonly isStock: boolean;
 }
 
+/** What a configuration says about flags. Those of etcd depend on the machine's Talos. */
+interface Config {
+  readonly unknownFlags: readonly UnknownFlag[];
+  readonly etcd: EtcdSettings;
+}
+
+const STOCK_ETCD = /^(?:registry\.k8s\.io|gcr\.io\/etcd-development|quay\.io\/coreos)\/etcd:/;
 const OF_CONTROL_PLANES = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"] as const;
 
 function unknownFlagsOfComponent(documents: Documents, component: FlagComponent): UnknownFlag[] {
@@ -39,15 +51,27 @@ function unknownFlagsOfComponent(documents: Documents, component: FlagComponent)
     .map((flag) => ({ component, flag, minor, isStock }));
 }
 
-/** Lists the unknown flags of a configuration. */
+/** Lists the unknown flags of a configuration's Kubernetes components. */
 export function unknownFlagsOf(documents: Documents): UnknownFlag[] {
   return ["kubelet" as const, ...isControlPlane(documents) ? OF_CONTROL_PLANES : []]
     .flatMap((component) => unknownFlagsOfComponent(documents, component));
 }
 
+function unknownFlagsOfEtcd({ image, extraArgs }: EtcdSettings, talos: string): UnknownFlag[] {
+  const version = image ? versionOfImage(image) : etcdOfTalos(talos);
+  const release = parseRelease(version ?? "");
+  const tagged = release?.major === 3 ? release.minor : Infinity;
+  const minor = Math.min(Math.max(tagged, ETCD_MINORS.oldest), ETCD_MINORS.newest);
+  const isStock = minor === tagged && (!image || STOCK_ETCD.test(image));
+  return Object.keys(extraArgs).map((key) => key.replace(/=.*/s, ""))
+    .filter((flag) => !listEtcdFlags(minor).includes(flag))
+    .map((flag) => ({ component: "etcd", flag, minor, isStock }));
+}
+
 function riskOfFlag({ component, flag, minor, isStock }: UnknownFlag): Risk {
-  const nearest = findNearest(flag, listFlags(component, minor));
-  const lack = `${component} 1.${minor} has no flag --${flag}` +
+  const isEtcd = component === "etcd";
+  const nearest = findNearest(flag, isEtcd ? listEtcdFlags(minor) : listFlags(component, minor));
+  const lack = `${component} ${isEtcd ? 3 : 1}.${minor} has no flag --${flag}` +
     (nearest === undefined ? "" : ` (did you mean --${nearest}?)`);
   return {
     reason: RiskReason.UnknownFlag(
@@ -66,10 +90,16 @@ function riskOfFlag({ component, flag, minor, isStock }: UnknownFlag): Risk {
 
 /** Reports the flags that the applied configuration does not have, or that its version knew. */
 export function findFlagRisks(
-  wanted: readonly UnknownFlag[],
-  applied: readonly UnknownFlag[] = [],
+  wanted: Config,
+  applied: Config | undefined,
+  talosVersion = "",
 ): Risk[] {
-  return wanted.filter(({ component, flag }) =>
-    !applied.some((old) => old.component === component && old.flag === flag)
+  const unknownOf = ({ unknownFlags, etcd }: Config): UnknownFlag[] => [
+    ...unknownFlags,
+    ...unknownFlagsOfEtcd(etcd, talosVersion),
+  ];
+  const before = applied ? unknownOf(applied) : [];
+  return unknownOf(wanted).filter(({ component, flag }) =>
+    !before.some((old) => old.component === component && old.flag === flag)
   ).map(riskOfFlag);
 }

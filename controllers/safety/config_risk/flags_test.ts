@@ -10,8 +10,8 @@ function kubelet(image: string, flag: string): string {
   return `machine: {kubelet: {image: "${image}", extraArgs: {${flag}: "1"}}}`;
 }
 
-function verdictOf(patch: string): string {
-  return findFlagRisks(configOf([patch]).unknownFlags)
+function verdictOf(patch: string, talosVersion?: string): string {
+  return findFlagRisks(configOf([patch]), undefined, talosVersion)
     .map(({ reason, isAccepted }) => `${isAccepted ? "warns" : "holds"}: ${reason.message}`).join();
 }
 
@@ -49,4 +49,23 @@ Deno.test("a flag is a risk only for the change that makes it unknown", () => {
   match(risksOf([], [bad]), /^doubtful: kubelet 1.34 has no flag --max-podz/);
   strictEqual(risksOf([bad], [bad, "machine: {nodeLabels: {a: b}}"]), "");
   strictEqual(risksOf([bad], []), "");
+});
+
+Deno.test("etcd has the flags of its pinned image, or of the one that Talos ships", () => {
+  const etcd = (flag: string, image = "") =>
+    `cluster: {etcd: {image: "${image}", extraArgs: {${flag}: "1"}}}`;
+  const old = "experimental-compaction-batch-limit";
+  const cases: [patch: string, talos: string, RegExp][] = [
+    [etcd("election-timout"), "v1.15.0", /^holds: etcd 3.7 .*mean --election-timeout\?/],
+    [document("EtcdMemberConfig", "extraArgs: {oops: x}"), "v1.15.0", /^holds: etcd 3.7 /],
+    [etcd("election-timeout"), "v1.15.0", /^$/],
+    [etcd(old), "v1.14.0", /^holds/],
+    [etcd(old), "v1.13.9", /^$/],
+    [etcd(old, "registry.k8s.io/etcd:3.6.5-0"), "v1.15.0", /^$/],
+    [etcd("oops", "registry.k8s.io/etcd:v3.6.5"), "v1.15.0", /^holds: etcd 3.6 /],
+    [etcd("oops", "example.org/etcd:v3.6.5"), "v1.15.0", /^warns/],
+    [etcd("oops"), "v1.99.0", /^warns: the stock etcd 3.7 /],
+    [`${etcd("oops")}\nmachine: {type: worker}`, "v1.15.0", /^$/],
+  ];
+  for (const [patch, talos, expected] of cases) match(verdictOf(patch, talos), expected, patch);
 });

@@ -201,6 +201,7 @@ export async function readConfigRisks(
   const manifests = await reader.find(KubernetesUpgradeManifestStatus, cluster);
   const running = status?.spec.redactedCurrentMachineConfig ?? "";
   const node = await readNodeFacts(machine, reader);
+  const talosVersion = (await reader.find(MachineStatus, id))?.spec.talosVersion ?? "";
   const risks = findConfigRisks({
     ...purpose,
     wanted,
@@ -212,6 +213,7 @@ export async function readConfigRisks(
     controlPlanes: bootstrap?.spec.bootstrapped ? controlPlanes.map(appliedOf) : undefined,
     peers: changesFirewall ? await readPeers(machine, reader) : [],
     node,
+    talosVersion,
     reported: await readReportedNetwork(machine, reader),
     network: (await reader.find(ClusterSurvey, cluster))?.spec.network,
     runsFlannel: manifests?.spec.disabledAddons.includes(FLANNEL),
@@ -236,7 +238,7 @@ export async function readConfigRisks(
       reader,
     ),
   ];
-  return risksOnTalos(all, (await reader.find(MachineStatus, id))?.spec.talosVersion ?? "");
+  return risksOnTalos(all, talosVersion);
 }
 
 /** Whether a configuration that a running machine does not have yet would stop its pods. */

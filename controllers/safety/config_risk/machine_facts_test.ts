@@ -57,3 +57,9 @@ Deno.test("on an unknown Talos, a refusal becomes a risk that can be approved", 
   match(await holdOf(BAD_VALUE, "v1.15.0"), /^machine.kubelet.* correct the value$/);
   match(await holdOf(BAD_VALUE, "v1.99.0"), /^not checked for Talos 1.99.0; on 1.*rollout approve/);
 });
+
+Deno.test("the server holds a flag that the machine's etcd does not have", async () => {
+  const patch = "cluster: {etcd: {extraArgs: {experimental-memory-mlock: 'true'}}}";
+  match(await holdOf(patch, "v1.15.0"), /^etcd 3.7 has no flag .*rollout approve/);
+  strictEqual(await holdOf(patch, "v1.13.9"), "");
+});

@@ -4,7 +4,12 @@
 
 import { LRUCache } from "lru-cache";
 import { normalize } from "../../../talos/config/convert/normalize.ts";
-import { type ConfigDocument, parseDocuments } from "../../../talos/config/documents.ts";
+import {
+  type ConfigDocument,
+  type EtcdSettings,
+  etcdSettingsOf,
+  parseDocuments,
+} from "../../../talos/config/documents.ts";
 import { type NodeMetadata, nodeMetadataOf } from "../../../talos/config/node_metadata.ts";
 import { secretsHeaderOf } from "../../../talos/config/secret_values.ts";
 import { documentsOf, redactedText } from "../../config/config_text.ts";
@@ -45,6 +50,8 @@ export interface ConfigSummary {
   readonly kubePrismPort: number | undefined;
   readonly unknown: UnknownDocuments;
   readonly unknownFlags: readonly UnknownFlag[];
+  /** Empty for a worker. */
+  readonly etcd: EtcdSettings;
   readonly unusable: readonly UnusableValue[];
   /** The unusable values that come from write-only secrets. */
   readonly unusableSecrets: readonly UnusableValue[];
@@ -79,6 +86,7 @@ export function summarizeRedacted(redacted: string): ConfigSummary {
     kubePrismPort: kubePrismPortOf(documents),
     unknown: unknownDocumentsOf(written),
     unknownFlags: unknownFlagsOf(written),
+    etcd: etcdSettingsOf(isControlPlane(documents) ? documents : []),
     unusable: [
       ...findUnusableValues(documents),
       ...findMissingDocuments(written, documents),

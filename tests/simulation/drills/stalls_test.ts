@@ -41,7 +41,7 @@ Deno.test("a patch that breaks a new control plane before any canary can be undo
   await fixture.ctl("rollout pause one");
   await fixture.patch(
     "flag",
-    "cluster: {etcd: {extraArgs: {no-such-flag: x}}}",
+    "cluster: {etcd: {extraArgs: {heartbeat-interval: no-such-value}}}",
     "--set control-planes --no-wait",
   );
   await fixture.ctl("cluster scale one --control-planes 4 --no-wait");

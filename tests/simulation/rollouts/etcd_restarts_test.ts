@@ -21,10 +21,10 @@ import {
 
 const ON_1_15 = { talos: "1.15.0", controlPlanes: 3, workers: 1 };
 const GOOD = "election-timeout";
-const BAD = "no-such-flag";
+const BAD = "heartbeat-interval";
 
 function patchOf({ site }: Fixture, flag: string): string {
-  const args = `extraArgs: {${flag}: "2000"}`;
+  const args = `extraArgs: {${flag}: "${flag === BAD ? "no-such-value" : "2000"}"}`;
   return site.controlPlanes.some(has("kind: EtcdMemberConfig"))
     ? `{apiVersion: v1alpha1, kind: EtcdMemberConfig, ${args}}`
     : `cluster: {etcd: {${args}}}`;

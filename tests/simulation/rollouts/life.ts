@@ -11,7 +11,7 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { INITIAL_SETTINGS, KEYS, type Settings } from "../config.ts";
+import { INITIAL_SETTINGS, KEYS, parsedFlagOf, type Settings } from "../config.ts";
 import type { Program } from "../../../lab/kubernetes/flags.ts";
 import { CONTROL_PLANE_PODS } from "../../../lab/kubernetes/runtime.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
@@ -164,7 +164,7 @@ export class Life implements AsyncDisposable {
     await this.#patchFlag(
       "bad",
       program,
-      { "log-flush-frequency": `no-such-value-${++this.#changes}` },
+      { [parsedFlagOf(program)]: `no-such-value-${++this.#changes}` },
       reboots ? { udev: { rules: ["999"] } } : {},
     );
   }

@@ -7,7 +7,7 @@ import { peekResource } from "../../../lib/cosi/typed.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { put } from "../../../server/changes/testing.ts";
-import { INITIAL_SETTINGS, type Settings } from "../config.ts";
+import { INITIAL_SETTINGS, parsedFlagOf, type Settings } from "../config.ts";
 import type { Client } from "../server/client.ts";
 import { renderPatches, VERBOSE_FLAG } from "../world/configs.ts";
 import type { Machine } from "../world/machine.ts";
@@ -21,7 +21,7 @@ interface Patch {
 }
 
 function isBad(flag: string): boolean {
-  return flag.startsWith("log-flush-frequency") || flag === VERBOSE_FLAG;
+  return flag.includes("no-such-value") || flag === VERBOSE_FLAG;
 }
 
 /** The patches of the cluster. */
@@ -102,7 +102,7 @@ export class Patches {
   breakComponent(program: Program, reboots: boolean): Promise<void> {
     return this.#makeMistake(
       program,
-      `log-flush-frequency: no-such-value-${++this.#serial}`,
+      `${parsedFlagOf(program)}: no-such-value-${++this.#serial}`,
       reboots,
     );
   }

@@ -56,7 +56,7 @@ export function parseConfig(data: Uint8Array): Config {
       ? etcdSettingsOf(documents).extraArgs
       : asTree(at(`${path}.extraArgs`));
     const flags = Object.entries(args).map((entry) => entry.join(": "));
-    return flags.find((flag) => /^(?:log-flush-frequency|no-such-flag)/.test(flag)) ??
+    return flags.find((flag) => /^(?:log-flush-frequency|heartbeat-interval)/.test(flag)) ??
       flags.at(-1) ?? fallback;
   };
   const isControlPlane = at("machine.type") === "controlplane";
