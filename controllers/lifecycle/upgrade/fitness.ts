@@ -8,15 +8,20 @@
 
 import { listedNames } from "../../../lib/base/words.ts";
 import type { Found } from "../../../lib/cosi/inputs.ts";
-import { talosMinor } from "../../../lib/lang/version.ts";
+import { parseRelease, talosMinor } from "../../../lib/lang/version.ts";
 import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import type { MachineStatus } from "../../../resources/machine/machine.ts";
-import { whyNoKubernetesOn, whyNoTalosStep } from "../../../resources/talos/compatibility.ts";
+import {
+  etcdOfTalos,
+  whyNoKubernetesOn,
+  whyNoTalosStep,
+} from "../../../resources/talos/compatibility.ts";
 import { isUnknownTalos } from "../../../resources/talos/minors.ts";
 import { listKubernetesImages } from "../../../talos/config/validate/kubernetes_images.ts";
 import { listRejections, type VersionChange } from "./rejections.ts";
 import { etcdSettingsOf } from "../../../talos/config/documents.ts";
 import { NODE_MASK_FLAG } from "../../../talos/config/convert/corrections.ts";
+import { listEtcdFlags } from "../../../talos/config/flag_versions.ts";
 import { MAIN_KIND } from "../../../talos/config/schema/schema.ts";
 import { documentsOf, modelOf, redactedText } from "../../config/config_text.ts";
 import { treeOf } from "../../../talos/config/schematic_text.ts";
@@ -49,7 +54,7 @@ export function versionChangeOf(
 
 /** Why a machine's configuration must change before its Talos version does. */
 export function whyConfigUnfit(config: string, change: VersionChange): string | undefined {
-  return whyStopsControlPlane(config, change.from, change.to) ??
+  return whyStopsControlPlane(config, change.from, change.to) ?? whyEtcdLacksFlag(config, change) ??
     whyRejected(config, change) ?? whyUnsupportedImage(config, change);
 }
 
@@ -121,6 +126,19 @@ function whyStopsControlPlane(config: string, running: string, wanted: string): 
     ? `Talos ${wanted} does not start kube-apiserver with --tls-min-version: remove the flag from ` +
       "its config patch"
     : undefined;
+}
+
+/** Talos 1.14 ships etcd 3.7, for example, which has none of the `experimental-` flags. */
+function whyEtcdLacksFlag(config: string, { from, to }: VersionChange): string | undefined {
+  const [before, after] = [from, to].map((talos) => parseRelease(etcdOfTalos(talos) ?? "")?.minor);
+  if (before === undefined || after === undefined || before === after) return undefined;
+  const { image, extraArgs } = etcdSettingsOf(documentsOf(config) ?? []);
+  if (image || configValue(config, "machine", "type") === "worker") return undefined;
+  const lost = new Set(listEtcdFlags(before)).difference(new Set(listEtcdFlags(after)));
+  const flag = Object.keys(extraArgs).find((name) => lost.has(name));
+  return flag &&
+    `Talos ${to} has etcd 3.${after}, which does not start with --${flag}: remove the flag from ` +
+      "its config patch";
 }
 
 /** The installer would fail, or else the machine would not boot. */

@@ -119,3 +119,13 @@ Deno.test("whyConfigUnfit() knows that the installer of 1.13 needs an install se
   match(whyConfigUnfit(UNCLEAN, { ...change, isMetal: true }) ?? "", /machine.install/);
   strictEqual(whyConfigUnfit(UNCLEAN, change), undefined);
 });
+
+Deno.test("whyConfigUnfit() refuses a Talos whose etcd has lost a configured flag", () => {
+  const why = (from: string, to: string, image = ""): string | undefined => {
+    const etcd = `etcd: {image: "${image}", extraArgs: {experimental-memory-mlock: "true"}}`;
+    return whyConfigUnfit(configOf([mainOf("", `${ENDPOINT}, ${etcd}`)]), { from, to });
+  };
+  match(why("1.13.9", "1.14.9") ?? "", /etcd 3.7, which does not start with --experimental-memory/);
+  strictEqual(why("1.12.9", "1.13.9"), undefined);
+  strictEqual(why("1.13.9", "1.14.9", "registry.k8s.io/etcd:v3.6.12"), undefined);
+});
