@@ -88,7 +88,7 @@ function riskOfFlag({ component, flag, minor, isStock }: UnknownFlag): Risk {
   };
 }
 
-/** Reports the flags that the applied configuration does not have, or that its version knew. */
+/** Reports the flags that the applied configuration does not have, or that its image may have known. */
 export function findFlagRisks(
   wanted: Config,
   applied: Config | undefined,
@@ -99,7 +99,9 @@ export function findFlagRisks(
     ...unknownFlagsOfEtcd(etcd, talosVersion),
   ];
   const before = applied ? unknownOf(applied) : [];
-  return unknownOf(wanted).filter(({ component, flag }) =>
-    !before.some((old) => old.component === component && old.flag === flag)
+  return unknownOf(wanted).filter(({ component, flag, isStock }) =>
+    !before.some((old) =>
+      old.component === component && old.flag === flag && (old.isStock || !isStock)
+    )
   ).map(riskOfFlag);
 }

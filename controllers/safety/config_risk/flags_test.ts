@@ -49,6 +49,8 @@ Deno.test("a flag is a risk only for the change that makes it unknown", () => {
   match(risksOf([], [bad]), /^doubtful: kubelet 1.34 has no flag --max-podz/);
   strictEqual(risksOf([bad], [bad, "machine: {nodeLabels: {a: b}}"]), "");
   strictEqual(risksOf([bad], []), "");
+  const custom = kubelet("example.org/kubelet:v1.34.1", "max-podz");
+  match(risksOf([custom], [bad]), /^doubtful: kubelet 1.34 has no flag --max-podz/);
 });
 
 Deno.test("etcd has the flags of its pinned image, or of the one that Talos ships", () => {
