@@ -5,7 +5,7 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import { withControlPlanes } from "../../lab/testing_control_plane.ts";
-import { CodedError } from "../../lib/base/errors.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
 import type { Channel } from "../../lib/rpc/client.ts";
 import { encodeMessage } from "../../lib/rpc/grpc/service.ts";
 import { ListRequestSchema } from "../../proto/gen/cosi/resource_pb.ts";
@@ -14,7 +14,7 @@ import { repliesOf } from "../../server/proxy/talos/secrets.ts";
 
 const ROLES = ["Reader", "Operator", "Admin"];
 
-/** The lowest role that gets replies, or "nobody". */
+/** The lowest role that gets replies, or "denied" if no role does. */
 async function lowestRole(channel: Channel, path: string, request: Uint8Array): Promise<string> {
   for (const role of ROLES) {
     const replies = async () =>
@@ -29,9 +29,14 @@ async function lowestRole(channel: Channel, path: string, request: Uint8Array): 
           throw new CodedError("permissionDenied", `needs ${needed}`);
         },
       }));
-    if (await replies().then(() => true, () => false)) return role;
+    try {
+      await replies();
+      return role;
+    } catch (error) {
+      if (codeOf(error) !== "permissionDenied") throw error;
+    }
   }
-  return "nobody";
+  return "denied";
 }
 
 const READERS = {
@@ -39,17 +44,17 @@ const READERS = {
   "k8s StaticPods.kubernetes.talos.dev": "Operator",
   "controlplane SchedulerConfigs.kubernetes.talos.dev": "Operator",
   "network ProbeSpecs.net.talos.dev": "Operator",
-  "controlplane APIServerConfigs.kubernetes.talos.dev": "nobody",
-  "controlplane Manifests.kubernetes.talos.dev": "nobody",
-  "runtime MetaKeys.runtime.talos.dev": "nobody",
-  "config MachineConfigs.config.talos.dev": "nobody",
+  "controlplane APIServerConfigs.kubernetes.talos.dev": "denied",
+  "controlplane Manifests.kubernetes.talos.dev": "denied",
+  "runtime MetaKeys.runtime.talos.dev": "denied",
+  "config MachineConfigs.config.talos.dev": "denied",
 };
 
 for (const talosVersion of ["v1.14.9", "v1.15.0"]) {
   Deno.test(`each role reads its resources of Talos ${talosVersion}, and no more`, () =>
     withControlPlanes({ talosVersion }, async ({ first }) => {
       const channel = await first.connect("os:impersonator");
-      const etcd = talosVersion === "v1.15.0" ? "Operator" : "nobody";
+      const etcd = talosVersion === "v1.15.0" ? "Operator" : "denied";
       const expected = { ...READERS, "etcd EtcdServiceSpecs.etcd.talos.dev": etcd };
       const found: Record<string, string> = {};
       for (const kind of Object.keys(expected)) {
