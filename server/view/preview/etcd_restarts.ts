@@ -30,7 +30,7 @@ export function predictEtcdRestarts(
       `${nameSettings(own.flatMap(({ changes }) => changes))}` +
       (own.length > 1 ? ", one member at a time." : ".");
     const set = own[0]?.metadata.labels[LABEL_MACHINE_SET] ?? "";
-    const warning = quorumWarning(after, set, "restarts etcd");
+    const warning = quorumWarning(after, set);
     return [
       { ref, weight: Weight.RESTART, machines, text },
       ...warning ? [{ ref, text: warning }] : [],

@@ -118,3 +118,16 @@ scenario("a member that fails after the slot was assigned holds the restart", as
   await settle(fixture, "all have the flag", () => site.controlPlanes.every(has(GOOD)));
   site.expect("all members run", world.etcd.members.every(({ isRunning }) => isRunning));
 }, ON_1_15);
+
+scenario("a plan warns once of a single member, also if it may reboot", async (fixture) => {
+  fixture.powerOff("cp-1");
+  await fixture.wait(3);
+  const plan = await expectOutput(
+    fixture,
+    `patch create etcd --cluster ${CLUSTER} --set control-planes --file FILE --dry-run`,
+    /^(?=[^]*may reboot)(?=[^]*Restarts etcd)/,
+    { file: patchOf(fixture, GOOD) },
+  );
+  const warnings = plan.match(/etcd has only 1 member|until etcd can keep its quorum/g);
+  fixture.site.expect(`there is one warning in:\n${plan}`, warnings?.length === 1);
+}, { ...ON_1_15, controlPlanes: 1 });
