@@ -98,6 +98,12 @@ export function planApply(
     const applied = appliedSpec(config, facts, current.spec.redactedCurrentMachineConfig);
     return { ...kept(machine, current, { ...applied, ...changes }), ...back, ...lost };
   }
+  const talosVersion = facts.status?.spec.talosVersion;
+  // An upgrade goes before a waiting change, whose effects and checks depend on the new version.
+  if (current?.spec.talosVersion && talosVersion && talosVersion !== current.spec.talosVersion) {
+    if (restoreHold?.code === RolloutReason.WaitingForRestoreCheck.code) return wait(restoreHold);
+    return { ...kept(machine, current, { talosVersion }), retryAfterMs: 0 };
+  }
   if (current !== undefined && isRefused(current, config)) {
     return pause(machine, facts, ConfigReason.InvalidConfig(current.spec.lastConfigError));
   }

@@ -15,6 +15,7 @@ import {
   ClusterMachineConfig,
   ClusterMachineConfigStatus,
 } from "../../../resources/config/machine_config.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
@@ -97,6 +98,14 @@ Deno.test("planApply() records a configuration before it applies it", () => {
       ...(current === undefined ? {} : { gate: GateState.PENDING, isRebootUnsent: true }),
     });
   }
+});
+
+Deno.test("planApply() records an upgrade before it sends a change that has waited", () => {
+  const spec = { clusterMachineConfigSha256: "old", talosVersion: "v1.14.9" };
+  const status = fakeResource(MachineStatus, ID, { talosVersion: "v1.15.0" });
+  const plan = planApply(MACHINE, { ...FACTS, current: applied(spec), status });
+  ok(plan.kind === "write");
+  deepStrictEqual([plan.spec.talosVersion, plan.spec.applyingSha256], ["v1.15.0", ""]);
 });
 
 Deno.test("planApply() applies the old configuration again over one that may have arrived", () => {

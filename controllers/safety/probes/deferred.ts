@@ -31,6 +31,7 @@ type Applied = Resource<typeof ClusterMachineConfigStatus>;
 
 interface Comparison {
   readonly applied: string;
+  readonly talosVersion: string;
   readonly changes: readonly SettingChange[];
   readonly deferred: readonly SettingChange[];
 }
@@ -49,20 +50,20 @@ export function findChanges(config: Uint8Array, status: Applied): readonly Setti
 }
 
 function compare(config: Uint8Array, status: Applied): Comparison {
-  const applied = status.spec.clusterMachineConfigSha256;
+  const { clusterMachineConfigSha256: applied, talosVersion } = status.spec;
   const known = KNOWN.get(config);
-  if (known?.applied === applied) return known;
+  if (known?.applied === applied && known.talosVersion === talosVersion) return known;
   const running = runningSettings(status, secretHashesOf(config));
   const changes = onTalos(
     changesBetween(running, desiredSettings(config)).filter((change) => !isAddressUpdate(change)),
-    status.spec.talosVersion,
+    talosVersion,
   );
   const deferred = changes
     .filter(({ effect }) =>
       runsPods(running) ? !effect.isInert : effect.probes ?? effect.canaryReboot
     )
     .map(withoutGuessedReboot);
-  const comparison = { applied, changes, deferred };
+  const comparison = { applied, talosVersion, changes, deferred };
   KNOWN.set(config, comparison);
   return comparison;
 }

@@ -59,9 +59,10 @@ Deno.test("a taint is tested only on a Talos that restarts the kubelet for it", 
     "  nodeLabels",
     "  nodeTaints: {a: NoSchedule}\n$&",
   );
+  const desired = new TextEncoder().encode(text);
   const counts = ["v1.13.9", "v1.14.0"].map((talosVersion) =>
     findDeferred(
-      new TextEncoder().encode(text),
+      desired,
       fakeResource(ClusterMachineConfigStatus, "m", {
         redactedCurrentMachineConfig: redactedText(running),
         secretHashes: secretHashesOf(running),

@@ -5,6 +5,9 @@
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import { WITH_FULL_TIER } from "../../support/full_tier.ts";
+import { LAYOUT } from "../world/cluster.ts";
 import type { Fixture } from "../world/fixture.ts";
 import type { Machine } from "../world/machine.ts";
 import { MINUTE_MS } from "../world/site.ts";
@@ -87,7 +90,11 @@ for (const controlPlanes of [1, 2, 3]) {
   );
 }
 
-scenario("a member that fails after the slot was assigned holds the restart", async (fixture) => {
+/** Loses a member after the slot was assigned, and expects the others to wait for it. */
+async function expectHoldForLostMember(
+  fixture: Fixture,
+  start: () => Promise<unknown>,
+): Promise<void> {
   const { site, world } = fixture;
   keepQuorum(fixture);
   let lost: Machine | undefined;
@@ -97,7 +104,8 @@ scenario("a member that fails after the slot was assigned holds the restart", as
     talos: {
       ...ports.talos,
       tryConfiguration(target, ...rest) {
-        if (lost === undefined) {
+        const { version } = site.controlPlanes.find(({ id }) => id === target.machineId) ?? {};
+        if (lost === undefined && version === ON_1_15.talos) {
           lost = site.controlPlanes.find(({ id }) => id !== target.machineId);
           lost?.shutDown();
           lost?.cutPower(Infinity);
@@ -106,18 +114,43 @@ scenario("a member that fails after the slot was assigned holds the restart", as
       },
     },
   }));
-  await setFlag(fixture, GOOD);
-  await site.until("a member is lost", () => lost !== undefined);
+  await start();
+  await site.until("a member is lost", () => lost !== undefined, 20 * MINUTE_MS);
   await site.keeps(
     "no member restarts",
-    () => listReached(fixture, GOOD).length === 0,
+    () => site.calls.all.every(({ action }) => action !== "restart etcd"),
     5 * MINUTE_MS,
   );
   site.expect("the wait names the quorum", site.waitCodes.includes("EtcdQuorumAtRisk"));
   lost?.switchOn();
   await settle(fixture, "all have the flag", () => site.controlPlanes.every(has(GOOD)));
   site.expect("all members run", world.etcd.members.every(({ isRunning }) => isRunning));
-}, ON_1_15);
+}
+
+scenario(
+  "a member that fails after the slot was assigned holds the restart",
+  (fixture) => expectHoldForLostMember(fixture, () => setFlag(fixture, GOOD)),
+  ON_1_15,
+);
+
+async function upgradeWithFlag(fixture: Fixture): Promise<void> {
+  const { user } = fixture.site;
+  const spec = { version: ON_1_15.talos, compatibleKubernetesVersions: [LAYOUT.kubernetes] };
+  await user.put(OfferedTalosVersion, spec.version, { spec });
+  await fixture.ctl("rollout pause one");
+  await setFlag(fixture, GOOD);
+  await user.requestVersion("talosVersion", spec.version);
+  await fixture.wait(1);
+  await fixture.ctl("rollout resume one --no-wait");
+}
+
+if (WITH_FULL_TIER) {
+  scenario(
+    "a lost member also holds a flag that has waited for the upgrade to 1.15",
+    (fixture) => expectHoldForLostMember(fixture, () => upgradeWithFlag(fixture)),
+    { ...ON_1_15, talos: "1.14.9", workers: 0 },
+  );
+}
 
 scenario("a plan warns once of a single member, also if it may reboot", async (fixture) => {
   fixture.powerOff("cp-1");
