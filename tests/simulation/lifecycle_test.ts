@@ -73,16 +73,16 @@ Deno.test("importing and detaching a cluster changes no machine, whenever the se
   simulateSeeds("adoption", 1, 3));
 
 Deno.test("machines leave and etcd keeps its quorum, under random faults", () =>
-  simulateSeeds("departures", 1));
+  simulateSeeds("departures", 1, 2));
 
 Deno.test("statuses match the machines under random faults and server restarts", () =>
   simulateSeeds("statuses", 1, 3));
 
 Deno.test("etcd is restored with the expected data although the server crashes at any step", () =>
-  simulateSeeds("restore", 2));
+  simulateSeeds("restore", 2, 5));
 
 Deno.test("the server and the machines trust each other throughout the rotation of both CAs", () =>
-  simulateSeeds("rotation", 1));
+  simulateSeeds("rotation", 1, 2));
 
 Deno.test("a staged upgrade keeps its waves and its concurrency limit, and upgrades nothing twice", () =>
   simulateSeeds("staged-upgrade", 1));
