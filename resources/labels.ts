@@ -50,6 +50,12 @@ export const ANNOTATION_ADDRESS_POOL = "batuta.altlinux.org/address-pool";
  */
 export const ANNOTATION_OVERWRITE_OS = "batuta.altlinux.org/overwrite-operating-system";
 
+/**
+ * On an InfraProvider: `plaintext` gives its new machines the join URL without TLS. `tls` confirms
+ * that it passes on the join CA. Option: `provider set --join-transport`. @setting
+ */
+export const ANNOTATION_JOIN_TRANSPORT = "batuta.altlinux.org/join-transport";
+
 // Nodes of machine sets.
 
 /** On a MachineSetNode that a machine class picked. Cluster templates ignore it. @status */

@@ -5,8 +5,9 @@
 import type { Metadata } from "../../lib/cosi/resource.ts";
 import { talosMinor } from "../../lib/lang/version.ts";
 import type { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
-import { KMS_STATUS_ID, KMSStatus } from "../encryption/kms.ts";
-import { LABEL_CLUSTER } from "../labels.ts";
+import { KMS_STATUS_ID, KMSStatus, UNTRUSTED_WHILE_LOCKED } from "../encryption/kms.ts";
+import { ANNOTATION_JOIN_TRANSPORT, LABEL_CLUSTER } from "../labels.ts";
+import { CLUSTER_EXPOSURE, joinsInPlaintext } from "../link/join_transport.ts";
 import type { Rule, RuleContext } from "../rules.ts";
 import { talosOf } from "../talos/compatibility.ts";
 import { OfferedTalosVersion } from "../talos/talos_version.ts";
@@ -22,7 +23,9 @@ export const checkDiskEncryption: Rule<typeof ClusterSpecSchema> = (change, refu
   const { metadata, spec, stored } = change;
   const isOn = spec.features?.diskEncryption === true;
   const isSwitched = isOn !== (stored?.spec.features?.diskEncryption === true);
+  const losesUrl = isOn && !joinsInPlaintext(change) && (isSwitched || joinsInPlaintext(stored));
   const problem = (isOn && isSwitched ? findServerProblem(context) : undefined) ??
+    (losesUrl ? findUntrustedUrl(context) : undefined) ??
     (isSwitched ? findFilledDisks(metadata, isOn, context) : undefined) ??
     (isOn ? findOldTalos(spec.talosVersion, context) : undefined);
   if (problem !== undefined) refuse(FIELD, problem);
@@ -33,6 +36,13 @@ function findServerProblem({ find }: RuleContext): string | undefined {
   if (status === undefined) return "needs kms.enabled: true in the configuration of the server";
   const { problem } = status.spec;
   return problem === "" ? undefined : `would leave machines unable to boot: ${problem}`;
+}
+
+function findUntrustedUrl({ find }: RuleContext): string | undefined {
+  if (!find(KMSStatus, KMS_STATUS_ID)?.spec.needsPlaintextJoin) return undefined;
+  return `would leave machines unable to boot: ${UNTRUSTED_WHILE_LOCKED}. Give the join port a ` +
+    "public certificate, or give the cluster --join-transport plaintext (in a template, the " +
+    `annotation ${ANNOTATION_JOIN_TRANSPORT}: plaintext). ${CLUSTER_EXPOSURE.slice(0, -1)}`;
 }
 
 function findFilledDisks(

@@ -3,7 +3,9 @@
 /** The settings that choose a machine's Talos image. @module */
 
 import type { Setting } from "./setting_declaration.ts";
-import { unlessEmpty } from "./setting_syntax.ts";
+import { oneOf, unlessEmpty } from "./setting_syntax.ts";
+import { ANNOTATION_JOIN_TRANSPORT } from "../labels.ts";
+import { JOIN_TRANSPORTS } from "../link/join_transport.ts";
 
 const INSTALLER =
   /^[a-zA-Z\d][\w.-]*(?::\d+)?(?:\/[a-z\d][a-z\d_.-]*)+(?::[\w.-]*\{\{\.Version\}\}[\w.-]*)?$/;
@@ -65,6 +67,15 @@ export const IMAGE_SETTINGS = {
       (text) => text === "" || text.length <= 400 && INSTALLER.test(text),
     ],
     read: (text) => !text ? undefined : text.includes("{{") ? text : `${text}:v{{.Version}}`,
+  },
+  joinTransport: {
+    key: ANNOTATION_JOIN_TRANSPORT,
+    label: "Join transport",
+    group: "Images",
+    flag: "--join-transport <transport>",
+    description: "`plaintext` puts the join URL into its images without TLS, so that the KMS can " +
+      "unlock disks without a public certificate; node tokens then travel unencrypted.",
+    ...oneOf(...JOIN_TRANSPORTS),
   },
   imageJoinUrl: {
     key: "batuta.altlinux.org/image-join-url",

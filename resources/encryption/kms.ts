@@ -15,6 +15,11 @@ import { OF_CLUSTER, OF_MACHINE, OF_SERVER } from "../permissions.ts";
 /** The ID of the only KMSStatus. */
 export const KMS_STATUS_ID = "current";
 
+/** The cause of `needsPlaintextJoin`. */
+export const UNTRUSTED_WHILE_LOCKED: string =
+  "the certificate of the join URL is not from a public CA, and Talos loads no private CA before " +
+  "it has unlocked its disk";
+
 /** Whether clusters can use disk encryption. It exists while `kms.enabled` is set. */
 export const KMSStatus = defineResource({
   type: "KMSStatuses.batuta.altlinux.org",

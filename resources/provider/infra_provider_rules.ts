@@ -10,19 +10,27 @@
 import { listedNames } from "../../lib/base/words.ts";
 import type { InfraProviderSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { isProviderId } from "../auth/names.ts";
-import { LABEL_CLUSTER, LABEL_INFRA_PROVIDER_ID } from "../labels.ts";
+import { ANNOTATION_JOIN_TRANSPORT, LABEL_CLUSTER, LABEL_INFRA_PROVIDER_ID } from "../labels.ts";
 import { ProviderJoinConfig, providerOriginOf } from "../link/join_config.ts";
 import { MachineClass } from "../machine/machine.ts";
 import { defineRules, onRemoval, onWrite, type Rule } from "../rules.ts";
 import { InfraMachine } from "./infra_machine.ts";
 import { InfraProvider } from "./infra_provider.ts";
 import { MachineRequest, MachineRequestSet } from "./machine_request.ts";
+import { joinTransportOf } from "../link/join_transport.ts";
 
 type ProviderRule = Rule<typeof InfraProviderSpecSchema>;
 
 const checkName: ProviderRule = ({ metadata: { id } }, refuse) => {
   if (isProviderId(id)) return;
   refuse("metadata.id", 'must be a DNS label: up to 63 lower-case letters, digits and "-"', id);
+};
+
+const checkJoinTransport: ProviderRule = (change, refuse) => {
+  const text = change.metadata.annotations[ANNOTATION_JOIN_TRANSPORT];
+  if (text === undefined || joinTransportOf(change) !== undefined) return;
+  const field = `metadata.annotations["${ANNOTATION_JOIN_TRANSPORT}"]`;
+  refuse(field, 'must be "tls" or "plaintext"', text);
 };
 
 const checkUnused: ProviderRule = ({ metadata: { id, phase } }, refuse, context) => {
@@ -56,6 +64,6 @@ const checkUnused: ProviderRule = ({ metadata: { id, phase } }, refuse, context)
 /** Rules of an InfraProvider. */
 export const infraProviderRules = defineRules({
   type: InfraProvider,
-  form: [onWrite(checkName)],
+  form: [onWrite(checkName), onWrite(checkJoinTransport)],
   meaning: [onRemoval(checkUnused)],
 });

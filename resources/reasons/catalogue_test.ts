@@ -82,6 +82,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     MachineCopied MachineReturned
     MachineNotUpgraded MachineRevoked MachineSetConfigErrors MachineUnhealthy ManifestsFailed
     NoControlPlane NoInstallDisk NodeTokenMismatch ParentNotFound ProviderDoesNotOwnMachine
+    ProviderLacksJoinCa
     ProviderNotFound ReconcileStopped RemovalTimedOut RepairAbandoned RepeatedFailure
     RequestRejected ResourceNotFound SchematicUnavailable TalosUpgradeFailed TalosUpgradeStalled
     ClusterDiffersAfterRestore

@@ -26,6 +26,16 @@ export const ProviderReason = defineReasons({
     description: "The infrastructure provider reports an error.",
     remedies: ["Read the provider's log. The provider retries by itself."],
   },
+  ProviderLacksJoinCa: {
+    severity: "actionRequired",
+    message: (warning: string) => warning,
+    description:
+      "The provider reports a release that does not pass on the built-in join CA, so its machines cannot join with TLS.",
+    remedies: [
+      "Run `batuta ctl provider set ID --join-transport plaintext`. Its new machines then send their tokens unencrypted.",
+      "If the provider was built with Omni's SDK 1.14 or later, select `tls` instead.",
+    ],
+  },
   ProviderNotFound: {
     severity: "actionRequired",
     message: (provider: string) => `provider "${provider}" is removed or not configured`,
@@ -57,8 +67,9 @@ export const ProviderReason = defineReasons({
   },
   ProvisionedMachineNotJoined: {
     severity: "progress",
-    message:
-      "the machine is provisioned and has not joined yet (it has not contacted the Batuta server)",
+    message: (warning: string) =>
+      "the machine is provisioned and has not joined yet (it has not contacted the Batuta server)" +
+      (warning && `; ${warning}`),
     description:
       "The provider has created the machine, but the machine has not contacted the server.",
     outlook: "If this lasts, check that the machine is running and can reach the server.",

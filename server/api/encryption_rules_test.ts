@@ -4,7 +4,11 @@ import { match, strictEqual } from "node:assert/strict";
 import type { Resource } from "../../lib/cosi/resource.ts";
 import { fakeResource } from "../../lib/cosi/testing.ts";
 import { KMS_STATUS_ID, KMSStatus } from "../../resources/encryption/kms.ts";
-import { ANNOTATION_IMPORT_IN_PROGRESS, LABEL_CLUSTER } from "../../resources/labels.ts";
+import {
+  ANNOTATION_IMPORT_IN_PROGRESS,
+  ANNOTATION_JOIN_TRANSPORT,
+  LABEL_CLUSTER,
+} from "../../resources/labels.ts";
 import type { RuleContext } from "../../resources/rules.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
@@ -20,8 +24,9 @@ function refusalOf(
   is: boolean,
   others: readonly Pick<Resource<typeof Cluster>, "metadata">[],
   annotations = {},
+  storedAnnotations = annotations,
 ): string {
-  const clusterWith = (diskEncryption: boolean) =>
+  const clusterWith = (diskEncryption: boolean, annotations: Record<string, string>) =>
     fakeResource(Cluster, "one", { talosVersion: "1.12.10", features: { diskEncryption } }, {
       annotations,
     });
@@ -30,10 +35,10 @@ function refusalOf(
       metadata.type === type && metadata.labels[LABEL_CLUSTER] === labels[LABEL_CLUSTER]
     );
   const context = { list, find: (type: { type: string }) => list(type)[0] };
-  const stored = was === undefined ? undefined : clusterWith(was);
+  const stored = was === undefined ? undefined : clusterWith(was, storedAnnotations);
   let refusal = "";
   checkDiskEncryption(
-    { ...clusterWith(is), verb: stored ? "update" : "create", stored },
+    { ...clusterWith(is, annotations), verb: stored ? "update" : "create", stored },
     (_field, rule) => void (refusal = rule),
     context as unknown as RuleContext,
   );
@@ -66,4 +71,14 @@ Deno.test("checkDiskEncryption() needs a KMS that locked machines can reach", ()
   match(refusalOf(undefined, true, []), /needs kms.enabled/);
   const untrusted = fakeResource(KMSStatus, KMS_STATUS_ID, { problem: "the CA is private" });
   match(refusalOf(undefined, true, [untrusted]), /unable to boot: the CA is private/);
+});
+
+Deno.test("checkDiskEncryption() needs and keeps plaintext, unless the certificate is public", () => {
+  const plaintext = { [ANNOTATION_JOIN_TRANSPORT]: "plaintext" };
+  const own = [fakeResource(KMSStatus, KMS_STATUS_ID, { needsPlaintextJoin: true })];
+  match(refusalOf(undefined, true, own), /--join-transport plaintext.*node token unencrypted/);
+  strictEqual(refusalOf(undefined, true, own, plaintext), "");
+  match(refusalOf(true, true, own, {}, plaintext), /unable to boot/);
+  strictEqual(refusalOf(false, false, own, {}, plaintext), "");
+  strictEqual(refusalOf(true, true, [KMS], {}, plaintext), "");
 });

@@ -14,7 +14,6 @@ import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
 import type { Handlers, Service } from "../../lib/rpc/grpc/service.ts";
 import { implementService } from "../../lib/rpc/grpc/service.ts";
 import type { ImageFactory } from "./schematics.ts";
-import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 
 /** Batuta's name for the service. */
 const OWN_NAME = "batuta.management.v1.ManagementService";
@@ -25,12 +24,12 @@ export type ManagementHandlers = Partial<Handlers<typeof ManagementService>>;
 /** Creates the handler that uploads a raw schematic to the image factory. */
 export function schematicHandlers(
   factory: Pick<ImageFactory, "upload">,
-  complete: (schematic: string, call: Caller) => string = (schematic) => schematic,
+  complete: (schematic: string) => string = (schematic) => schematic,
 ): ManagementHandlers {
   return {
     async createSchematicFromRaw({ rawSchematic }, call) {
       const sent = new TextDecoder().decode(rawSchematic);
-      const schematicYml = complete(sent, call);
+      const schematicYml = complete(sent);
       const bytes = schematicYml === sent ? rawSchematic : new TextEncoder().encode(schematicYml);
       return { schematicId: await factory.upload(bytes, call.signal), schematicYml };
     },

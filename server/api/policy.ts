@@ -30,6 +30,7 @@ import { withRunAs } from "./run_as.ts";
 import { authorizeUrlChecks } from "./url_checks.ts";
 import { cancelsRemoval } from "../../resources/cluster/node_removal.ts";
 import { isAdminRisk, RiskAcknowledgement } from "../../resources/risk/risk.ts";
+import { createProviderJoinUrl } from "./provider_join_url.ts";
 
 export interface PolicyOptions {
   readonly authorizer: Authorizer;
@@ -102,6 +103,7 @@ export function createPolicy(
       ),
     filterOf: (kind, caller) => authorizer.filterOf(caller, kind),
     computed: (target, caller) => permissions(target, caller) ?? olderVersion(target, caller),
+    adapt: createProviderJoinUrl(authorizer, state),
     record: createChangeRecords(authorizer, types, state),
   };
 }

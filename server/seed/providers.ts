@@ -12,7 +12,11 @@ import type { StateCore } from "../../lib/cosi/state/core.ts";
 import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
 import type { Selection } from "../../lib/cosi/state/state.ts";
 import type { RandomBytes } from "../../link/addresses.ts";
-import { ANNOTATION_PROVIDER_ORIGIN, LABEL_INFRA_PROVIDER_ID } from "../../resources/labels.ts";
+import {
+  ANNOTATION_JOIN_TRANSPORT,
+  ANNOTATION_PROVIDER_ORIGIN,
+  LABEL_INFRA_PROVIDER_ID,
+} from "../../resources/labels.ts";
 import {
   ProviderJoinConfig,
   type ProviderOrigin,
@@ -38,6 +42,7 @@ import { EVENTS_PORT, LOGS_PORT } from "../config/tunnel_ports.ts";
 import { peekResource, putResource, removeResource, selectionOf } from "../../lib/cosi/typed.ts";
 import { Link } from "../../resources/link/link.ts";
 import { InfraMachine, InfraMachineStatus } from "../../resources/provider/infra_machine.ts";
+import { joinsInPlaintext, withoutTls } from "../../resources/link/join_transport.ts";
 
 function ofProvider(id: string): Selection {
   return selectionOf({ [LABEL_INFRA_PROVIDER_ID]: id });
@@ -71,7 +76,9 @@ export async function seedProviders(
   }
   for (const id of declared) {
     await seedJoinConfig(state, config, id, random, "configuration");
-    await putResource(state, InfraProvider, { id, spec: {} });
+    // Users' settings are annotations.
+    const annotations = peekResource(state, InfraProvider, id)?.metadata.annotations ?? {};
+    await putResource(state, InfraProvider, { id, spec: {}, annotations });
   }
 }
 
@@ -88,8 +95,10 @@ export async function seedJoinConfig(
 ): Promise<void> {
   const kept = peekResource(state, ProviderJoinConfig, id)?.spec.joinToken ?? "";
   const joinToken = kept === "" ? encodeToken(random(32)) : kept;
+  const isPlaintext = joinsInPlaintext(peekResource(state, InfraProvider, id));
+  const apiUrl = formatMachineApiUrl(config.machineApiAdvertisedUrl);
   const join = makeJoinConfig({
-    apiUrl: formatMachineApiUrl(config.machineApiAdvertisedUrl),
+    apiUrl: isPlaintext ? withoutTls(apiUrl) : apiUrl,
     ca: joinCaOf(state),
     joinToken,
     infraProvider: id,
@@ -101,7 +110,10 @@ export async function seedJoinConfig(
     id,
     spec: { joinToken, config: { kernelArgs: [...kernelArgs], config: documents } },
     labels: { [LABEL_INFRA_PROVIDER_ID]: id },
-    annotations: origin === "configuration" ? {} : { [ANNOTATION_PROVIDER_ORIGIN]: origin },
+    annotations: {
+      ...origin !== "configuration" && { [ANNOTATION_PROVIDER_ORIGIN]: origin },
+      ...isPlaintext && { [ANNOTATION_JOIN_TRANSPORT]: "plaintext" },
+    },
   });
 }
 

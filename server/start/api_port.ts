@@ -199,7 +199,7 @@ function waitingApis({ registry, ui }: Context, reason: () => string): Apis {
 /** Opens a listener, with TLS if a certificate and key are configured. */
 export function listenConfigured(
   { log, tlsListeners }: Context,
-  at: TcpAddress & Pick<TlsListenerOptions, "alpn" | "onHandshake">,
+  at: TcpAddress & Pick<TlsListenerOptions, "alpn" | "onHandshake" | "allowsPlaintext">,
   { certificate, key }: Config["siderolink"]["tls"],
 ): StreamListener {
   if (certificate === undefined || key === undefined) return listenTcp(at);

@@ -15,6 +15,7 @@ import type { JoinRefusals } from "../join/refusals.ts";
 import { acmeFilesOf } from "./acme.ts";
 import { listenConfigured } from "./api_port.ts";
 import { closeRpc, type Context, inBackground } from "./context.ts";
+import { isPlaintextNeeded } from "../join/plaintext.ts";
 
 /** Listens on the join port, whose number it returns, and on the ports of former join URLs. */
 export async function listenForMachines(
@@ -31,13 +32,14 @@ export async function listenForMachines(
     const at = { hostname: bindAddress.host, port };
     if (source === "none") return listenTcp(at);
     const onHandshake = reportHandshakes({ ...context, refusals, isBuiltIn: source === "builtIn" });
+    const accepting = { onHandshake, allowsPlaintext: () => isPlaintextNeeded(state, config) };
     if (source !== "builtIn") {
       const files = source === "acme" ? acmeFilesOf(config) : tls;
-      return listenConfigured(context, { ...at, onHandshake }, files);
+      return listenConfigured(context, { ...at, ...accepting }, files);
     }
     if (own === undefined) throw new TypeError("the state was seeded without a join CA");
     const pair = { cert: own.crt, key: own.key };
-    return acceptTls(listenTcp(at), () => pair, onHandshake);
+    return acceptTls(listenTcp(at), () => pair, accepting);
   };
   // A proxy in front of the port may have another scheme than the port itself.
   const source = tls.certificate === undefined ? joinCertificateOf(config) : "configured";

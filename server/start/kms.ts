@@ -7,17 +7,24 @@ import { systemClock } from "../../lib/base/clock.ts";
 import { CodedError } from "../../lib/base/errors.ts";
 import { KMS_ENDPOINT, KMS_PORT } from "../../lib/base/tunnel.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
-import { putResource } from "../../lib/cosi/typed.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { decodeText } from "../../lib/base/text_encoding.ts";
-import { KMS_STATUS_ID, KMSStatus } from "../../resources/encryption/kms.ts";
+import {
+  KMS_STATUS_ID,
+  KMSStatus,
+  UNTRUSTED_WHILE_LOCKED,
+} from "../../resources/encryption/kms.ts";
 import { type ClusterKey, parseRecoveryKeys } from "../../resources/encryption/sealed_key.ts";
 import { clustersNeedingKms } from "../machine_services/kms/dependents.ts";
 import { ensureRootKey } from "../machine_services/kms/keys.ts";
 import { createKmsService } from "../machine_services/kms/service.ts";
-import { findTrustProblem } from "../machine_services/kms/trust.ts";
+import { isTrustedWhileLocked } from "../machine_services/kms/trust.ts";
 import { type Context, untilStored } from "./context.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 import { serveRpcInTunnel } from "./tunnel_services.ts";
+import { joinsInPlaintext } from "../../resources/link/join_transport.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { WITHOUT_JOIN_CA } from "../../talos/config/join_ca.ts";
 
 /**
  * Serves the KMS inside the tunnel, if it is enabled.
@@ -37,18 +44,23 @@ export async function startKms(
     return refuseLockout(clustersNeedingKms(state, "anyVolume"), "kms.enabled is not true");
   }
   const problem = config.wireguard.enabled
-    ? findTrustProblem(config)
+    ? ""
     : "wireguard.enabled is false, and the KMS runs inside the tunnel";
-  if (problem !== undefined) {
-    // Once STATE is unlocked, a machine trusts the private CA in its configuration.
-    const volume = config.wireguard.enabled ? "STATE" : "anyVolume";
-    refuseLockout(clustersNeedingKms(state, volume), problem);
+  if (problem !== "") {
+    refuseLockout(clustersNeedingKms(state, "anyVolume"), problem);
     log.warn("clusters cannot use disk encryption", { reason: problem });
+  }
+  const needsPlaintextJoin = !isTrustedWhileLocked(config);
+  if (needsPlaintextJoin) {
+    // Once STATE is unlocked, a machine trusts the private CA in its configuration.
+    const clusters = clustersNeedingKms(state, "STATE")
+      .filter((id) => !joinsInPlaintext(peekResource(state, Cluster, id)));
+    refuseLockout(clusters, `${UNTRUSTED_WHILE_LOCKED}; ${WITHOUT_JOIN_CA}`);
   }
   await untilStored(context, state, () => ensureRootKey(state));
   await putResource(state, KMSStatus, {
     id: KMS_STATUS_ID,
-    spec: { endpoint: KMS_ENDPOINT, problem: problem ?? "", assumeInstallerJoins },
+    spec: { endpoint: KMS_ENDPOINT, problem, assumeInstallerJoins, needsPlaintextJoin },
   });
   if (!config.wireguard.enabled) return;
   const service = createKmsService({

@@ -63,7 +63,6 @@ import { createMoveService } from "../services/move/service.ts";
 import { deferring } from "../../lib/cosi/state/write_outage.ts";
 import { listenForMachines } from "./join_listeners.ts";
 import { providerSchematic } from "../join/provider_schematic.ts";
-import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 
 /** Opens the provision port and returns its number. */
 export function openProvision(
@@ -181,7 +180,7 @@ export async function serveApi(
         ...supportBundleHandlers(authorizer, { ...checks, sessions, logs, audit, config, policy }),
         ...validationHandlers(),
         ...joinTokenHandlers({ ...common, policy }),
-        ...schematicHandlers(factory, completeSchematics(state, authorizer)),
+        ...schematicHandlers(factory, (schematic) => providerSchematic(state, schematic)),
         ...talos.handlers,
         ...kubernetes.handlers,
         ...handlers,
@@ -198,11 +197,6 @@ export async function serveApi(
     },
   });
   return signIn;
-}
-
-function completeSchematics(state: StateCore, authorizer: ApiPort["authorizer"]) {
-  return (schematic: string, call: Caller): string =>
-    providerSchematic(state, schematic, authorizer.principalOf(call));
 }
 
 /** The services that need neither machines nor clusters to be reachable. */

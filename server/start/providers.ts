@@ -12,6 +12,8 @@ import { providedLinkReconcilers } from "../join/provider_links.ts";
 import { stuckRequestReconciler } from "../join/stuck_requests.ts";
 import { clearProvider, seedJoinConfig } from "../seed/providers.ts";
 import { type Context, startReconcilers } from "./context.ts";
+import { peekResource } from "../../lib/cosi/typed.ts";
+import { ProviderJoinConfig, providerOriginOf } from "../../resources/link/join_config.ts";
 
 /** Starts the tasks, and returns the provider operations that controllers use. */
 export function startProviders(context: Context, state: StateCore): ProviderPort {
@@ -19,7 +21,10 @@ export function startProviders(context: Context, state: StateCore): ProviderPort
   const stuckRequests = stuckRequestReconciler(state, systemClock, log);
   startReconcilers(context, state, ...providedLinkReconcilers(state), stuckRequests);
   return {
-    enrol: (id) => seedJoinConfig(state, config, id, secureRandom, "api"),
+    enrol: (id) => {
+      const origin = providerOriginOf(peekResource(state, ProviderJoinConfig, id));
+      return seedJoinConfig(state, config, id, secureRandom, origin);
+    },
     dismiss: async (id) => {
       const account = findAccount(state, PROVIDER_PREFIX + id);
       if (account !== undefined) await destroyAccount(state, account.identity);

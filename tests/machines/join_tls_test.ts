@@ -13,7 +13,7 @@ import {
 import { startMachine } from "../../lab/machine.ts";
 import type { MachineOptions } from "../../lab/machine_options.ts";
 import { refOf } from "../../lib/cosi/resource.ts";
-import { listResources, peekResource } from "../../lib/cosi/typed.ts";
+import { findResources, listResources, peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { StrangerRefusal } from "../../resources/link/admission.ts";
 import { ProviderJoinConfig, SiderolinkAPIConfig } from "../../resources/link/join_config.ts";
@@ -32,6 +32,8 @@ import { makeCluster, type SecuredSite, startSecuredSite } from "../support/secu
 import { TALOS_VERSION, within } from "../support/server_process.ts";
 import { PACE } from "../support/talos_site.ts";
 import { MachineMaintenanceConfig } from "../../resources/config/machine_config.ts";
+import { ANNOTATION_JOIN_TRANSPORT } from "../../resources/labels.ts";
+import { InfraProvider } from "../../resources/provider/infra_provider.ts";
 
 function boot(options: MachineOptions) {
   const machine = startMachine({ bindAddress: "127.0.0.1", pace: PACE, ...options });
@@ -69,23 +71,28 @@ Deno.test("boot media, the join configuration, network boot and a provider's ima
   await rejects(media("1.7.7"), /Talos before 1.8 cannot trust/);
   const join = await management.getMachineJoinConfig({});
   const provider = await site.as("infra-provider:vms", "InfraProvider");
-  const request = (extraKernelArgs: readonly string[]) =>
-    provider.management.createSchematicFromRaw({
-      rawSchematic: new TextEncoder().encode(
-        JSON.stringify({ customization: { extraKernelArgs } }),
-      ),
+  const request = async (customization: object): Promise<MachineOptions> => {
+    const rawSchematic = new TextEncoder().encode(JSON.stringify({ customization }));
+    return mediaOf(
+      (await provider.management.createSchematicFromRaw({ rawSchematic })).schematicYml,
+    );
+  };
+  const [api] = listResources(site.state, SiderolinkAPIConfig);
+  const byProvider = (ca = "") =>
+    makeJoinConfig({
+      apiUrl: api?.spec.machineApiAdvertisedUrl ?? "",
+      joinToken: peekResource(site.state, ProviderJoinConfig, "vms")?.spec.joinToken ?? "",
+      ca,
+      infraProvider: "vms",
+      eventSinkPort: 8091,
+      logServerPort: 8092,
     });
-  // Its user data would replace the CA, and a token in the image would reach the image factory.
-  await rejects(request([]), /user data.*built-in join CA.*public certificate/);
-  // A provider writes its kernel arguments itself, without a CA.
-  const { kernelArgs } = makeJoinConfig({
-    apiUrl: listResources(site.state, SiderolinkAPIConfig)[0]?.spec.machineApiAdvertisedUrl ?? "",
-    joinToken: peekResource(site.state, ProviderJoinConfig, "vms")?.spec.joinToken ?? "",
-    infraProvider: "vms",
-    eventSinkPort: 8091,
-    logServerPort: 8092,
-  });
-  const { schematicYml } = await request(kernelArgs);
+  // The SDK puts the CA into user data, but not into kernel arguments.
+  const provided = [
+    await request({ extraKernelArgs: byProvider().kernelArgs }),
+    await request({ embeddedMachineConfiguration: byProvider().config }),
+    { ...await request({}), userData: byProvider(api?.spec.trustedRoots).config },
+  ].map((options) => cleanup.use(boot({ ...options, talosVersion: `v${TALOS_VERSION}` })));
   const machines = [
     await media(TALOS_VERSION),
     await media("1.9.6"),
@@ -93,12 +100,11 @@ Deno.test("boot media, the join configuration, network boot and a provider's ima
     { kernelArgs: "", userData: join.config },
     { kernelArgs: "", netbootUrl: `http://${bindAddress}/boot.ipxe` },
   ].map((options) => cleanup.use(boot(options)));
-  const provided = cleanup.use(boot(mediaOf(schematicYml)));
   for (const { uuid } of machines) await untilInventoried(site.state, uuid);
   await within(
     DEADLINE_MS,
-    "the provider's machine has joined",
-    () => !!peekResource(site.state, Link, provided.uuid),
+    "the provider's machines have joined",
+    () => provided.every(({ uuid }) => peekResource(site.state, Link, uuid)),
   );
   // The server's own documents must not replace the CA.
   const [, , inline] = machines;
@@ -155,7 +161,31 @@ Deno.test("disk encryption is refused before the cluster exists, with the ways o
   const { state } = await site.as("ci", "Admin");
   await rejects(
     createCluster(state, [], [], { diskEncryption: true }),
-    /unable to boot: .*acme.*siderolink\.tls.*formerMachineApiUrls/,
+    /unable to boot: .*public certificate.*--join-transport plaintext/,
   );
   deepStrictEqual(listResources(site.state, Cluster), []);
+});
+
+Deno.test("only the provider that selects plaintext gets that URL, and its machine joins", async () => {
+  await using site = await startSite({ infraProviders: [{ id: "old" }, { id: "new" }] });
+  const urlFor = async (name: string, role: "Admin" | "InfraProvider" = "InfraProvider") => {
+    const [api] = await findResources((await site.as(name, role)).state, SiderolinkAPIConfig);
+    return api?.spec.machineApiAdvertisedUrl ?? "";
+  };
+  await putResource((await site.as("ci", "Admin")).state, InfraProvider, {
+    id: "old",
+    spec: {},
+    annotations: { [ANNOTATION_JOIN_TRANSPORT]: "plaintext" },
+  });
+  match(await urlFor("infra-provider:new"), /^https:/);
+  match(await urlFor("admin", "Admin"), /^https:/);
+  const { config: userData } = makeJoinConfig({
+    apiUrl: await urlFor("infra-provider:old"),
+    joinToken: peekResource(site.state, ProviderJoinConfig, "old")?.spec.joinToken ?? "",
+    infraProvider: "old",
+    eventSinkPort: 8091,
+    logServerPort: 8092,
+  });
+  await using machine = boot({ kernelArgs: "", userData });
+  await within(DEADLINE_MS, "it has joined", () => !!peekResource(site.state, Link, machine.uuid));
 });

@@ -61,6 +61,7 @@ export interface TemplateOptions extends VipOptions {
   readonly backupInterval?: string;
   readonly diskEncryption?: boolean;
   readonly tpm?: boolean;
+  readonly joinTransport?: string;
   readonly embeddedDiscovery?: boolean;
   readonly controlPlaneEndpoint?: string;
   readonly serviceAccountIssuer?: string;
@@ -187,6 +188,7 @@ export function readClusterRequest(options: TemplateOptions): ClusterRequest {
       ...(endpoint === undefined ? {} : { [SETTINGS.endpoint.key]: readEndpoint(endpoint) }),
       ...(issuer === undefined ? {} : { [SETTINGS.issuer.key]: issuer.trim() }),
       ...(domain === undefined ? {} : { [SETTINGS.failureDomain.key]: readDomainLabel(domain) }),
+      ...options.joinTransport && { [SETTINGS.joinTransport.key]: options.joinTransport },
     },
   };
 }

@@ -62,6 +62,12 @@ function createCommand(): CommandUnknownOpts {
       "--disk-encryption",
       "encrypt the system volumes with keys from the server's KMS; without --tpm, no machine boots while the server is down",
     )
+    .addOption(
+      new Option(
+        "--join-transport <transport>",
+        "plaintext lets --disk-encryption work without a public certificate; machines then send their node tokens unencrypted",
+      ).choices(["tls", "plaintext"] as const),
+    )
     .option(
       "--tpm",
       "with --disk-encryption, add each machine's TPM as a second key; needs Secure Boot",

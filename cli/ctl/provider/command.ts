@@ -2,7 +2,7 @@
 
 /** Declares `batuta ctl provider` and its subcommands. @module */
 
-import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { ttlOption } from "../account/shared.ts";
 import type { MachineVerb } from "./machines.ts";
 import { commandGroup, dryRunOption, listCommand, serverCommand, yesOption } from "../options.ts";
@@ -50,6 +50,17 @@ export function providerCommand(): CommandUnknownOpts {
       .action(async (id, options) => (await import("./status.ts")).runProviderStatus(id, options)),
     providerKeyCommand("create"),
     providerKeyCommand("key"),
+    serverCommand("set", "select how the new machines of a provider join")
+      .argument("<id>", ID_HELP)
+      .addOption(
+        new Option(
+          "--join-transport <transport>",
+          "plaintext, for a provider that does not pass on the join CA, sends its join token and its machines' node tokens unencrypted",
+        ).choices(["tls", "plaintext"] as const).makeOptionMandatory(),
+      )
+      .addOption(yesOption())
+      .addOption(dryRunOption())
+      .action(async (id, options) => (await import("./set.ts")).runProviderSet(id, options)),
     serverCommand("delete", "delete a provider that has no machines in use, or one machine request")
       .argument("<id>", ID_HELP)
       .option(

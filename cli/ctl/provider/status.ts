@@ -36,6 +36,7 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { printRows } from "../output/rows.ts";
 import { oneLine, wordsOf } from "../../../lib/base/words.ts";
 import type { Format } from "../output/formats.ts";
+import { joinTransportOf } from "../../../resources/link/join_transport.ts";
 
 type Options = ConnectOptions & { readonly output: Format };
 
@@ -73,6 +74,7 @@ export async function runProviderList(options: Options): Promise<void> {
       await state.list(InfraMachineRegistration),
     ];
     const reasons = await reasonsOf(state, InfraProvider);
+    const providers = await byId(state, InfraProvider);
     const rows = (await findResources(state, InfraProviderCombinedStatus)).map(
       ({ metadata: { id, labels, annotations }, spec }) => {
         const count = (all: typeof requests) =>
@@ -89,14 +91,15 @@ export async function runProviderList(options: Options): Promise<void> {
           requests: count(requests),
           machines: count(machines),
           version: oneLine(spec.version),
+          join: joinTransportOf(providers.get(id)) ?? "",
           origin: annotations[ANNOTATION_PROVIDER_ORIGIN] ?? "",
-          reason: reasons.get(id) ?? "",
+          reason: reasons.get(id) ?? oneLine(spec.joinWarning),
         };
       },
     );
     printRows(rows, options.output, {
       key: "id",
-      wide: ["version", "origin"],
+      wide: ["version", "join", "origin"],
       empty: "no providers",
     });
   });
@@ -106,8 +109,9 @@ export async function runProviderList(options: Options): Promise<void> {
 export async function runProviderStatus(id: string, options: Options): Promise<void> {
   await withState(options, async (state) => {
     await requireProvider(state, id);
-    const trouble = (await reasonsOf(state, InfraProvider)).get(id);
-    if (trouble !== undefined) console.error(`batuta: ${trouble}`);
+    const warning = (await findResource(state, InfraProviderCombinedStatus, id))?.spec.joinWarning;
+    const trouble = (await reasonsOf(state, InfraProvider)).get(id) ?? oneLine(warning ?? "");
+    if (trouble !== "") console.error(`batuta: ${trouble}`);
     const labels = (await findResource(state, InfraProviderStatus, id))?.metadata.labels ?? {};
     const print = LABEL_STATIC_PROVIDER in labels ? printMachines : printRequests;
     await print(state, selectionOf({ [LABEL_INFRA_PROVIDER_ID]: id }), options.output);

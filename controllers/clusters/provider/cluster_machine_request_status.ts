@@ -183,7 +183,8 @@ function progressOf(
   { status, link, provider }: RequestFacts,
 ): { readonly waiting?: Reason } {
   if (status?.spec.stage === RequestStage.PROVISIONED) {
-    return link ? {} : { waiting: ProviderReason.ProvisionedMachineNotJoined() };
+    const warning = provider?.spec.joinWarning ?? "";
+    return link ? {} : { waiting: ProviderReason.ProvisionedMachineNotJoined(warning) };
   }
   if (provider?.spec.health?.connected !== true) {
     return { waiting: ProviderReason.ProviderDisconnected(providerId, error) };

@@ -10,7 +10,7 @@
 import { countedMs, type Moment, momentOf } from "../../../lib/base/listening.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
-import { type FactsOf, many, one, unread } from "../../../lib/cosi/inputs.ts";
+import { every, type FactsOf, first, many, one, unread } from "../../../lib/cosi/inputs.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
@@ -18,8 +18,15 @@ import {
   LABEL_INFRA_PROVIDER_ID,
   LABEL_STATIC_PROVIDER,
 } from "../../../resources/labels.ts";
-import { ProviderJoinConfig, providerOriginOf } from "../../../resources/link/join_config.ts";
-import { InfraMachine } from "../../../resources/provider/infra_machine.ts";
+import {
+  ProviderJoinConfig,
+  providerOriginOf,
+  SiderolinkAPIConfig,
+} from "../../../resources/link/join_config.ts";
+import {
+  InfraMachine,
+  InfraMachineRegistration,
+} from "../../../resources/provider/infra_machine.ts";
 import {
   InfraProvider,
   InfraProviderCombinedStatus,
@@ -29,10 +36,12 @@ import {
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { ProviderReason } from "../../../resources/reasons/provider.ts";
 import type { TeardownPort } from "../../shared/teardown_port.ts";
+import { joinsInPlaintext } from "../../../resources/link/join_transport.ts";
+import { findJoinWarning } from "./join_warning.ts";
 
 /** Creates and deletes the credentials and other resources of a provider. */
 export interface ProviderPort {
-  /** Creates the join secret of a provider that was created through the API. */
+  /** Writes the provider's join configuration, with a new secret if it has none. */
   enrol(id: string): Promise<void>;
   /** Deletes the provider's account, join secret and resources. */
   dismiss(id: string): Promise<void>;
@@ -53,6 +62,8 @@ const INPUTS = {
   secret: one(ProviderJoinConfig),
   requests: unread(many(MachineRequest, LABEL_INFRA_PROVIDER_ID)),
   machines: unread(many(InfraMachine, LABEL_INFRA_PROVIDER_ID)),
+  joined: many(InfraMachineRegistration, LABEL_INFRA_PROVIDER_ID),
+  api: first(every(SiderolinkAPIConfig)),
 };
 
 interface ProviderFacts extends FactsOf<typeof INPUTS>, Moment {
@@ -88,9 +99,10 @@ export function combinedStatusController(
 }
 
 function planCombinedStatus(
-  { metadata: { id } }: Resource<typeof InfraProvider>,
-  { status, health, secret, current, nowMs, listening, left }: ProviderFacts,
+  provider: Resource<typeof InfraProvider>,
+  { status, health, secret, current, nowMs, listening, left, joined, api }: ProviderFacts,
 ): Plan<typeof InfraProviderCombinedStatus, "enrol" | "remove"> {
+  const { id } = provider.metadata;
   // Uses the server's timestamps, because the provider's clock may be wrong. On creation the client
   // sets `updated`.
   const beat = health?.metadata.version === 1 ? health.metadata.created : health?.metadata.updated;
@@ -100,10 +112,15 @@ function planCombinedStatus(
   const connected = health !== undefined && goodForMs > 0;
   const { name = "", description = "", icon = "", version = "" } = status?.spec ?? {};
   const error = health?.spec.error ?? "";
+  const hasJoinCa = Boolean(api?.spec.joinCa);
+  const warning = findJoinWarning(provider, { status, hasJoinCa, hasMachine: joined.length > 0 });
+  const isEnrolled = secret !== undefined &&
+    joinsInPlaintext(secret) === joinsInPlaintext(provider);
   const waiting = left
     ? ProviderReason.ProviderBeingRemoved(left)
     : connected
-    ? error !== "" && ProviderReason.ProviderError(id, error)
+    ? error !== "" && ProviderReason.ProviderError(id, error) ||
+      warning?.isKnown && ProviderReason.ProviderLacksJoinCa(warning.text)
     : status === undefined
     ? ProviderReason.ProviderNeverConnected(id)
     : ProviderReason.ProviderDisconnected(id, error);
@@ -115,12 +132,13 @@ function planCombinedStatus(
       icon,
       version,
       health: { connected, error, initialized: status !== undefined },
+      joinWarning: warning?.text ?? "",
     },
     labels: status && LABEL_STATIC_PROVIDER in status.metadata.labels
       ? { [LABEL_STATIC_PROVIDER]: "" }
       : {},
     annotations: { [ANNOTATION_PROVIDER_ORIGIN]: providerOriginOf(secret) },
-    ...(secret === undefined ? { action: "enrol" } : left === 0 ? { action: "remove" } : {}),
+    ...(!isEnrolled ? { action: "enrol" } : left === 0 ? { action: "remove" } : {}),
     ...(waiting && { waiting }),
     ...(connected ? { retryAfterMs: goodForMs } : {}),
   };

@@ -28,6 +28,7 @@ import { instantMs, type Metadata, type Resource } from "../../../lib/cosi/resou
 import { MachineRequestStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
+  ANNOTATION_JOIN_TRANSPORT,
   LABEL_INFRA_PROVIDER_ID,
   LABEL_MACHINE_REQUEST,
   LABEL_MACHINE_REQUEST_SET,
@@ -46,6 +47,7 @@ import { membershipLabels } from "../../machines/inventory/provider_labels.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineRestoreCheck, RestoreCheck } from "../../../resources/backup/restore_check.ts";
+import { joinsInPlaintext } from "../../../resources/link/join_transport.ts";
 
 type RequestSet = Resource<typeof MachineRequestSet>;
 
@@ -179,10 +181,12 @@ function planMachineRequests(
     running.filter(({ progress }) => isOfMachineSet && progress === "leaving").length;
   const useful = running.filter(({ request, progress }) => {
     if (progress === "released") return !isOfMachineSet;
-    // After the user corrects the set's spec, requests without a machine are created again.
+    // After the user corrects the set's spec or the provider's join transport, requests without a
+    // machine are created again.
     return isInCluster(progress) || progress === "joined" ||
       request.metadata.labels[LABEL_INFRA_PROVIDER_ID] === providerId &&
-        equals(MachineRequest.schema, request.spec, spec);
+        equals(MachineRequest.schema, request.spec, spec) &&
+        (secret === undefined || joinsInPlaintext(request) === joinsInPlaintext(secret));
   }).sort(byKeepPriority);
   // A machine set that lacks machines may be allocating any joined machine right now, so keep
   // those.
@@ -219,9 +223,10 @@ function planMachineRequests(
     ...(isOfMachineSet ? membershipLabels(set.metadata.labels) : {}),
     [LABEL_INFRA_PROVIDER_ID]: providerId,
   };
+  const annotations = joinsInPlaintext(secret) ? { [ANNOTATION_JOIN_TRANSPORT]: "plaintext" } : {};
   for (let at = 0; outputs.size < machineCount; at++) {
     const id = requestName(set.metadata.id, `${salt} ${at}`);
-    if (!outputs.has(id)) outputs.set(id, { spec, labels });
+    if (!outputs.has(id)) outputs.set(id, { spec, labels, annotations });
   }
   return { kind: "write", outputs };
 }

@@ -4,6 +4,7 @@ import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { type Harness, startHarness } from "../../../lib/cosi/testing.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
+  ANNOTATION_JOIN_TRANSPORT,
   LABEL_INFRA_PROVIDER_ID,
   LABEL_MACHINE_REQUEST,
   LABEL_MACHINE_REQUEST_SET,
@@ -68,6 +69,20 @@ Deno.test("scale-down removes failed, pending and then free requests, never used
     await harness.update(MachineRequestSet, SET, { ...ORDER, machineCount: 3 - step });
     deepStrictEqual(await running(harness), kept);
   }
+});
+
+Deno.test("another join transport replaces the requests without a machine, once", async () => {
+  await using run = await start();
+  const { harness, joined, used } = run;
+  const before = await running(harness);
+  await harness.update(ProviderJoinConfig, "p", {}, {
+    annotations: { [ANNOTATION_JOIN_TRANSPORT]: "plaintext" },
+  });
+  const after = await running(harness);
+  deepStrictEqual(after.filter((id) => before.includes(id)), [joined, used]);
+  strictEqual(after.length, 4);
+  await harness.update(ProviderJoinConfig, "p", { joinToken: "other" });
+  deepStrictEqual(await running(harness), after);
 });
 
 Deno.test("a corrected request set replaces the requests without a machine", async () => {

@@ -76,7 +76,9 @@ export const IMAGE_SETTINGS = derived({
   args: argumentsOf(args?.metadata.phase === "running" ? args.spec.args : settings.kernelArgs),
   overlay: settings.overlay === undefined ? undefined : parseOverlay(settings.overlay),
   schematic: settings.schematic,
-  joinUrl: settings.imageJoinUrl,
+  joinUrl: settings.joinTransport === undefined
+    ? settings.imageJoinUrl
+    : `${settings.joinTransport} ${settings.imageJoinUrl ?? ""}`,
 }));
 
 /**

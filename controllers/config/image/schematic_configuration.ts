@@ -60,6 +60,7 @@ import { CURRENT_SITE } from "../site_inputs.ts";
 import { isSameSchematic, mayBeRunning } from "./system_image.ts";
 import { systemDiskOf } from "../install/installation_plan.ts";
 import { FIRST_MINOR_WITH } from "../../../resources/talos/minors.ts";
+import { joinArgumentsFor } from "../../../resources/link/join_transport.ts";
 
 const CLUSTER = parent(Cluster, LABEL_CLUSTER);
 
@@ -209,7 +210,8 @@ function questionOf(
   template: InstallerTemplate | undefined,
 ): SchematicQuestion | undefined {
   const { cluster, status, requested, contract, offered } = facts;
-  const joinArgs = facts.joinConfig?.spec.config?.kernelArgs ?? [];
+  const serverArgs = facts.joinConfig?.spec.config?.kernelArgs ?? [];
+  const joinArgs = joinArgumentsFor(serverArgs, facts.settings.joinTransport);
   if (
     !hasChanged(facts) || !cluster || !contract || !status?.spec.schematic || joinArgs.length === 0
   ) return undefined;

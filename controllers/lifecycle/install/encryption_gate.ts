@@ -18,6 +18,7 @@ import {
   first,
   group,
   one,
+  parent,
   quiet,
   type ReaderOf,
   readInputs,
@@ -27,7 +28,7 @@ import type { Resource } from "../../../lib/cosi/resource.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineConfigGenOption } from "../../../resources/config/machine_config.ts";
-import { KMSStatus } from "../../../resources/encryption/kms.ts";
+import { KMSStatus, UNTRUSTED_WHILE_LOCKED } from "../../../resources/encryption/kms.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { EncryptionReason } from "../../../resources/reasons/encryption.ts";
 import type { TalosApi } from "../../../talos/api.ts";
@@ -37,11 +38,18 @@ import { WRITTEN_NODE_TOKEN } from "../../machines/inventory/written_node_token.
 import type { LiveStatus } from "../../shared/live_status.ts";
 import type { ConfigStatusFacts } from "../config_facts.ts";
 import { systemDiskOf } from "../../config/install/installation_plan.ts";
+import { takesImageArguments } from "../../config/image/running_image.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { joinsInPlaintext } from "../../../resources/link/join_transport.ts";
 
 const INPUTS = {
   kms: first(every(KMSStatus)),
   nodeToken: WRITTEN_NODE_TOKEN,
   genOptions: one(MachineConfigGenOption),
+  cluster: parent(Cluster, LABEL_CLUSTER),
+  contract: parent(ClusterConfigVersion, LABEL_CLUSTER),
 };
 
 /** Lets a `gather` call {@linkcode findEncryptionRisk}. */
@@ -57,6 +65,12 @@ export interface BootFacts {
   /** The installer image has the schematic into which the server wrote its address. */
   readonly hasOwnInstaller: boolean;
   readonly assumeInstallerJoins: boolean;
+  /** A machine with locked disks does not trust the certificate of the join URL. */
+  readonly needsPlaintextJoin: boolean;
+  /** The cluster has selected the join URL without TLS. */
+  readonly isPlaintext: boolean;
+  /** The installed system gets the command line of its image, not the running join URL. */
+  readonly takesImageArguments: boolean;
 }
 
 interface MachineFacts
@@ -96,7 +110,7 @@ export async function findEncryptionRisk(
   }
   if (!volumes.some(([name, keys]) => name === "STATE" && keys.every(isServerKey))) return;
   const problem = inputs.kms.spec.problem ||
-    findBootProblem(bootFactsOf(status, inputs, configFacts(documents).installImage ?? ""));
+    findBootProblem(bootFactsOf(status, inputs, text, configFacts(documents).installImage ?? ""));
   if (problem) return unsafe(problem);
   return inputs.nodeToken === undefined
     ? ClusterReason.WaitingForDependency("the machine's node token")
@@ -105,16 +119,21 @@ export async function findEncryptionRisk(
 
 function bootFactsOf(
   status: MachineFacts["status"],
-  { kms, genOptions }: FactsOf<typeof INPUTS>,
+  { kms, genOptions, cluster, contract }: FactsOf<typeof INPUTS>,
+  config: string,
   installImage: string,
 ): BootFacts {
   const schematicId = genOptions?.spec.installImage?.schematicId ?? "";
+  const bootsUki = status?.spec.securityState?.bootedWithUki === true;
   return {
     isInstalled: Boolean(systemDiskOf(status)),
     cmdline: status?.spec.kernelCmdline ?? "",
     runningSchematic: status?.spec.schematic?.raw ?? "",
     hasOwnInstaller: schematicId !== "" && installImage.includes(schematicId),
     assumeInstallerJoins: kms?.spec.assumeInstallerJoins ?? false,
+    needsPlaintextJoin: kms?.spec.needsPlaintextJoin ?? false,
+    isPlaintext: joinsInPlaintext(cluster),
+    takesImageArguments: takesImageArguments(bootsUki, config, contract),
   };
 }
 
@@ -123,6 +142,8 @@ const JOIN_ARGUMENT = "siderolink.api=";
 /** Why the installed system would not bring up the tunnel by itself; `undefined` if it would. */
 export function findBootProblem(facts: BootFacts): string | undefined {
   const { isInstalled, cmdline, runningSchematic, hasOwnInstaller, assumeInstallerJoins } = facts;
+  const untrusted = facts.needsPlaintextJoin ? findTlsProblem(facts) : undefined;
+  if (untrusted !== undefined) return untrusted;
   if (isInstalled) {
     // An argument that only the boot loader or the boot media adds is lost at the next upgrade.
     const isInImage = runningSchematic.includes(JOIN_ARGUMENT) || assumeInstallerJoins;
@@ -136,4 +157,21 @@ export function findBootProblem(facts: BootFacts): string | undefined {
       "siderolink.api, without which it cannot reach the KMS; if the image has the argument, " +
       "set kms.assumeInstallerJoins: true in the configuration of the server";
   }
+}
+
+/** Why the installed system would call the join URL with TLS. */
+function findTlsProblem(facts: BootFacts): string | undefined {
+  if (!facts.isPlaintext) {
+    return `${UNTRUSTED_WHILE_LOCKED}; see --join-transport in "batuta ctl cluster set --help"`;
+  }
+  const argument = `${JOIN_ARGUMENT}grpc://`;
+  if (facts.isInstalled) {
+    const running = facts.cmdline || facts.runningSchematic;
+    if (running.includes(argument)) return undefined;
+    return "its installed image still has a join URL with TLS; if no upgrade replaces the image, " +
+      "wipe its disk and install it again";
+  }
+  if (facts.takesImageArguments || facts.cmdline.includes(argument)) return undefined;
+  return "GRUB would keep the join URL of its boot media, which has TLS; boot it with UEFI, or " +
+    "create the cluster with Talos 1.12 or later";
 }

@@ -10,6 +10,9 @@ const FRESH: BootFacts = {
   runningSchematic: "",
   hasOwnInstaller: true,
   assumeInstallerJoins: false,
+  needsPlaintextJoin: false,
+  isPlaintext: false,
+  takesImageArguments: true,
 };
 
 Deno.test("findBootProblem() requires an installed image that brings up the tunnel", () => {
@@ -28,5 +31,22 @@ Deno.test("findBootProblem() requires an installed image that brings up the tunn
   ];
   for (const [facts, expected] of cases) {
     match(findBootProblem({ ...FRESH, ...facts }) ?? "", expected, JSON.stringify(facts));
+  }
+});
+
+Deno.test("findBootProblem() lets no locked machine depend on a private CA", () => {
+  const tls = "siderolink.api=https://192.0.2.1:8090";
+  const selected = { ...FRESH, needsPlaintextJoin: true, isPlaintext: true, cmdline: tls };
+  const cases: [Partial<BootFacts>, RegExp][] = [
+    [{}, /^$/],
+    [{ isPlaintext: false }, /not from a public CA.*--join-transport/],
+    [{ takesImageArguments: false }, /GRUB would keep/],
+    [{ takesImageArguments: false, cmdline: JOIN }, /^$/],
+    [{ isInstalled: true, runningSchematic: tls }, /still has a join URL with TLS/],
+    [{ isInstalled: true, runningSchematic: JOIN }, /still has a join URL with TLS/],
+    [{ isInstalled: true, runningSchematic: JOIN, cmdline: JOIN }, /^$/],
+  ];
+  for (const [facts, expected] of cases) {
+    match(findBootProblem({ ...selected, ...facts }) ?? "", expected, JSON.stringify(facts));
   }
 });

@@ -31,6 +31,8 @@ export interface NextBoot {
   /** The operator has declared that every image has the join URL. */
   readonly assumesJoinUrl: boolean;
   readonly servedUrls: readonly string[];
+  /** A machine with locked disks does not trust the certificate of the join URL. */
+  readonly needsPlaintextJoin?: boolean;
 }
 
 /** A machine joins without these, and then gets them from the server. */
@@ -129,6 +131,17 @@ function findJoinUrlRisks(running: RunningImage, next: NextBoot): Risk[] {
       advice: "check that the image factory is reachable, and set the machine's KernelArgs",
       isCertain: true,
       change: `${next.version} without siderolink.api`,
+    }];
+  }
+  if (next.needsPlaintextJoin && url.startsWith("https:") && next.isSealed()) {
+    return [{
+      reason: RiskReason.JoinUrlNotServed(
+        `the new image has the join URL ${url}, whose certificate Talos does not trust while its ` +
+          "disks are locked, so the machine cannot reach the KMS",
+      ),
+      advice: 'run "batuta ctl cluster set CLUSTER --join-transport plaintext"',
+      isCertain: true,
+      change: `${next.version} with ${url}`,
     }];
   }
   if (next.servedUrls.length === 0 || next.servedUrls.includes(url)) return [];

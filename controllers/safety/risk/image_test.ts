@@ -202,3 +202,14 @@ Deno.test("a custom installer waits only where it replaces what a factory has bu
     [{ isSigned: true }, own, "SecureBootSignerChanged"],
   ]);
 });
+
+Deno.test("a machine that the KMS unlocks gets no join URL that it cannot trust", () => {
+  const url = "https://new.example:8090";
+  const tls = { ...next([`siderolink.api=${url}`]), servedUrls: [URL, url] };
+  check([
+    [{}, { ...tls, ...SEALED, needsPlaintextJoin: true }, "JoinUrlNotServed refused"],
+    [{}, { ...tls, ...SEALED }, ""],
+    [{}, { ...tls, needsPlaintextJoin: true }, ""],
+    [{}, { ...SEALED, needsPlaintextJoin: true }, ""],
+  ]);
+});

@@ -11,6 +11,7 @@ import type { Caller } from "../../rpc/grpc/caller.ts";
 import type { Change, Kind, Metadata, Ref } from "../resource.ts";
 import type { StateCore } from "../state/core.ts";
 import type { ResourceDraft, Selection, WriteOptions } from "../state/state.ts";
+import type { RawResource } from "../state/raw_resource.ts";
 
 /** The operation that a client requests. */
 export type AccessVerb = "get" | "list" | "watch" | "create" | "update" | "teardown" | "destroy";
@@ -40,6 +41,8 @@ export interface AccessPolicy {
   load?(query: AccessTarget & Selection): Promise<void> | undefined;
   /** Filters the resources that an authorized caller sees. By default, all are visible. */
   filterOf?(kind: Kind, caller: Caller): ((metadata: Metadata) => boolean) | undefined;
+  /** What a caller gets or lists in place of a stored resource. Watches see the stored one. */
+  adapt?(resource: RawResource, caller: Caller): RawResource;
   /** A different state to read, for a kind that is computed for each caller. */
   computed?(target: AccessTarget, caller: Caller): StateCore | undefined;
   /**

@@ -130,7 +130,11 @@ class Handlers {
   #get(ref: Ref, context: CallContext): Uint8Array {
     const resource = this.#stateOf(ref, context).peek(ref);
     if (resource === undefined) throw notFound(ref);
-    return this.#replies.message(resource);
+    return this.#messageFor(resource, context);
+  }
+
+  #messageFor(resource: RawResource, context: CallContext): Uint8Array {
+    return this.#replies.message(this.#policy?.adapt?.(resource, context) ?? resource);
   }
 
   async list(request: Uint8Array, context: CallContext, sink: MessageSink): Promise<void> {
@@ -147,7 +151,7 @@ class Handlers {
     let steps = 0;
     for (const resource of resources) {
       const isHidden = isVisible?.(resource.metadata) === false;
-      const full = isHidden ? undefined : sink.send(this.#replies.message(resource));
+      const full = isHidden ? undefined : sink.send(this.#messageFor(resource, context));
       if (full !== undefined) await full;
       const pause = longLoops.step(steps++);
       if (pause !== undefined) await pause;

@@ -9,8 +9,16 @@ import { MessageQueue } from "./message_queue.ts";
 import type { IncomingStream, StreamListener } from "./stream.ts";
 import { listenTcp, type TcpAddress } from "./tcp.ts";
 import { checkTlsServer, hasPeerSent, type TlsServerOptions, wrapTlsServer } from "./tls.ts";
+import { peekFirstByte } from "./first_byte.ts";
 
-export interface TlsListenerOptions extends TcpAddress {
+/** What a listener does besides TLS. */
+export interface AcceptOptions {
+  readonly onHandshake?: HandshakeObserver | undefined;
+  /** Asked for each peer that begins HTTP/2 without TLS. Otherwise it fails the handshake. */
+  readonly allowsPlaintext?: (() => boolean) | undefined;
+}
+
+export interface TlsListenerOptions extends TcpAddress, AcceptOptions {
   /** PEM files of the certificate chain, its key, and the CAs for client certificates. */
   readonly certFile: string;
   readonly keyFile: string;
@@ -19,7 +27,6 @@ export interface TlsListenerOptions extends TcpAddress {
   readonly alpn?: readonly string[];
   readonly handshakeTimeoutMs?: number;
   readonly log?: Logger;
-  readonly onHandshake?: HandshakeObserver | undefined;
 }
 
 /** Learns how each handshake ended, unless the peer sent nothing, as a TCP health check does. */
@@ -27,6 +34,10 @@ export type HandshakeObserver = (remoteAddress: string, error?: unknown) => void
 
 // Limit concurrent handshakes, because they cost CPU and memory before the peer is authenticated.
 const MAX_HANDSHAKES = 512;
+
+/** The start of HTTP/2's preface. No TLS record begins with it. */
+const HTTP2_FIRST_BYTE = "P".charCodeAt(0);
+const FIRST_BYTE_TIMEOUT_MS = 10_000;
 
 /** A listener whose certificate can be replaced. */
 export interface TlsListener extends StreamListener {
@@ -39,7 +50,7 @@ export interface TlsListener extends StreamListener {
 export function listenTls(options: TlsListenerOptions): TlsListener {
   const files = openFiles(options);
   return {
-    ...acceptTls(listenTcp(options), () => files.current(), options.onHandshake),
+    ...acceptTls(listenTcp(options), () => files.current(), options),
     certFile: options.certFile,
     reload: () => files.reload(),
   };
@@ -49,7 +60,7 @@ export function listenTls(options: TlsListenerOptions): TlsListener {
 export function acceptTls(
   tcp: StreamListener,
   current: () => TlsServerOptions,
-  onHandshake?: HandshakeObserver,
+  { onHandshake, allowsPlaintext }: AcceptOptions = {},
 ): StreamListener {
   const ready = new MessageQueue<IncomingStream>({ onReturn: () => close() });
   let handshakes = 0;
@@ -62,7 +73,11 @@ export function acceptTls(
   const encrypt = async (incoming: IncomingStream): Promise<void> => {
     handshakes++;
     try {
-      const stream = await wrapTlsServer(incoming.stream, current());
+      const peeked = allowsPlaintext && await peekFirstByte(incoming.stream, FIRST_BYTE_TIMEOUT_MS);
+      if (peeked && peeked.firstByte === undefined) return peeked.close();
+      const stream = peeked?.firstByte === HTTP2_FIRST_BYTE && allowsPlaintext?.()
+        ? peeked
+        : await wrapTlsServer(peeked ?? incoming.stream, current());
       onHandshake?.(incoming.remoteAddress);
       if (closed) stream.close();
       else ready.push({ ...incoming, stream });

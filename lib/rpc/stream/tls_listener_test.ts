@@ -6,13 +6,13 @@ import type { ByteStream } from "./stream.ts";
 import { dialTcp } from "./tcp.ts";
 import { createAuthority, issue } from "./testing_certificates.ts";
 import { wrapTlsClient } from "./tls.ts";
-import { listenTls } from "./tls_listener.ts";
+import { type AcceptOptions, listenTls } from "./tls_listener.ts";
 import { writeAll } from "./write_all.ts";
 
 const hostname = "127.0.0.1";
 const MIB = 1024 * 1024;
 
-async function listen(cleanup: DisposableStack) {
+async function listen(cleanup: DisposableStack, options: AcceptOptions = {}) {
   const folder = Deno.makeTempDirSync();
   cleanup.defer(() => Deno.removeSync(folder, { recursive: true }));
   const keep = <T extends { close(): void }>(open: T): T => cleanup.adopt(open, () => open.close());
@@ -21,7 +21,7 @@ async function listen(cleanup: DisposableStack) {
   const { cert, key } = await issue(authority, "O=server");
   Deno.writeTextFileSync(files.certFile, cert);
   Deno.writeTextFileSync(files.keyFile, key);
-  const listener = keep(listenTls({ hostname, port: 0, ...files }));
+  const listener = keep(listenTls({ hostname, port: 0, ...files, ...options }));
   const connect = async () => {
     const tcp = keep(await dialTcp({ hostname, port: listener.port }));
     const client = keep(await wrapTlsClient(tcp, { ca: authority.cert, verifyAddress: hostname }));
@@ -29,7 +29,7 @@ async function listen(cleanup: DisposableStack) {
     strictEqual(value.remoteAddress, hostname);
     return { tcp, client, server: keep<ByteStream>(value.stream) };
   };
-  return { connect };
+  return { connect, listener, keep };
 }
 
 /** Reads until the stream ends or breaks, and returns the number of bytes. */
@@ -78,4 +78,27 @@ Deno.test("a TLS connection applies backpressure both ways, and loses nothing at
     await to.closeWrite();
     strictEqual(await drain(from), 5);
   }
+});
+
+Deno.test("a TLS listener takes HTTP/2 without TLS only while that is allowed", async () => {
+  using cleanup = new DisposableStack();
+  let isAllowed = false;
+  const { connect, listener, keep } = await listen(cleanup, { allowsPlaintext: () => isAllowed });
+  const preface = new TextEncoder().encode("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
+  const sendPreface = async (): Promise<ByteStream> => {
+    const tcp = keep(await dialTcp({ hostname, port: listener.port }));
+    await writeAll(tcp, preface);
+    await tcp.closeWrite();
+    return tcp;
+  };
+  await drain(await sendPreface());
+  isAllowed = true;
+  // The refused connection would come first.
+  const { client, server } = await connect();
+  await writeAll(client, new Uint8Array(3));
+  await client.closeWrite();
+  strictEqual(await drain(server), 3);
+  await sendPreface();
+  const { value } = await listener[Symbol.asyncIterator]().next();
+  strictEqual(await drain(keep<ByteStream>(value.stream)), preface.length);
 });

@@ -11,7 +11,6 @@ import { X509Certificate } from "node:crypto";
 import { rootCertificates } from "node:tls";
 import { readKeyFile } from "../../../lib/base/text_file.ts";
 import { isSignedBy, parseCaBundle } from "../../../lib/rpc/stream/client_certificate.ts";
-import { WITHOUT_JOIN_CA } from "../../../talos/config/join_ca.ts";
 import { joinCertificateOf } from "../../config/api_url.ts";
 import type { Config } from "../../config/parse_config.ts";
 
@@ -22,19 +21,16 @@ const PUBLIC_ACME_HOSTS = [
   "dv.acme-v02.api.pki.goog",
 ];
 
-/** Why a locked machine could not join; `undefined` if it can. */
-export function findTrustProblem(
+/** Whether a machine with locked disks can join at the advertised URL. */
+export function isTrustedWhileLocked(
   config: Config,
   roots: readonly string[] = rootCertificates,
-): string | undefined {
+): boolean {
   const { machineApiAdvertisedUrl, kms, acme, siderolink: { tls: { certificate } } } = config;
-  if (machineApiAdvertisedUrl.scheme !== "https" || kms.assumeTrustedCertificate) return undefined;
-  const isPublic = joinCertificateOf(config) === "acme"
+  if (machineApiAdvertisedUrl.scheme !== "https" || kms.assumeTrustedCertificate) return true;
+  return joinCertificateOf(config) === "acme"
     ? PUBLIC_ACME_HOSTS.includes(new URL(acme.directoryUrl).hostname)
     : certificate !== undefined && chainsTo(roots, readKeyFile(certificate));
-  if (isPublic) return undefined;
-  return "the certificate at machineApiAdvertisedUrl is not from a public CA, and Talos loads no " +
-    `private CA before it has unlocked its disk; ${WITHOUT_JOIN_CA}`;
 }
 
 function chainsTo(roots: readonly string[], pem: string): boolean {

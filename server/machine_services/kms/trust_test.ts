@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { match, strictEqual } from "node:assert/strict";
+import { strictEqual } from "node:assert/strict";
 import { createAuthority, issue } from "../../../lib/rpc/stream/testing_certificates.ts";
 import { parseConfig } from "../../config/parse_config.ts";
-import { findTrustProblem } from "./trust.ts";
+import { isTrustedWhileLocked } from "./trust.ts";
 
 function configOf(url: string, rest: string) {
   return parseConfig(`
@@ -13,7 +13,7 @@ state: {kind: memory}
 ${rest}`);
 }
 
-Deno.test("findTrustProblem() accepts only what Talos trusts without a configuration", async () => {
+Deno.test("isTrustedWhileLocked() accepts only what Talos trusts without a configuration", async () => {
   const authority = await createAuthority();
   const path = await Deno.makeTempFile();
   try {
@@ -25,19 +25,19 @@ Deno.test("findTrustProblem() accepts only what Talos trusts without a configura
       "https://batuta.example.org:8090",
       `siderolink: {tls: {certificate: ${path}, key: ${path}}}\n`,
     ];
-    strictEqual(findTrustProblem(configOf("grpc://192.0.2.1:8090", "")), undefined);
-    match(findTrustProblem(configOf(url, tls)) ?? "", /not from a public CA/);
-    strictEqual(findTrustProblem(configOf(url, tls), [authority.cert]), undefined);
+    strictEqual(isTrustedWhileLocked(configOf("grpc://192.0.2.1:8090", "")), true);
+    strictEqual(isTrustedWhileLocked(configOf(url, tls)), false);
+    strictEqual(isTrustedWhileLocked(configOf(url, tls), [authority.cert]), true);
     const assumed = configOf(url, `${tls}kms: {assumeTrustedCertificate: true}`);
-    strictEqual(findTrustProblem(assumed), undefined);
+    strictEqual(isTrustedWhileLocked(assumed), true);
     const plain = configOf(url, tls);
     const withAcme = (directoryUrl: string) => ({
       ...plain,
       siderolink: { ...plain.siderolink, tls: { certificate: undefined, key: undefined } },
       acme: { ...plain.acme, enabled: true, directoryUrl },
     });
-    strictEqual(findTrustProblem(withAcme(plain.acme.directoryUrl)), undefined);
-    match(findTrustProblem(withAcme("https://ca.example.org/acme")) ?? "", /public CA/);
+    strictEqual(isTrustedWhileLocked(withAcme(plain.acme.directoryUrl)), true);
+    strictEqual(isTrustedWhileLocked(withAcme("https://ca.example.org/acme")), false);
   } finally {
     await Deno.remove(path);
   }

@@ -22,6 +22,7 @@ import { kmsOnlyMachines } from "../../../talos/config/encryption.ts";
 import { hostOf } from "../../../talos/config/generate/input.ts";
 import type { Config } from "../../config/parse_config.ts";
 import { nameOfMachine, runningSchematicOf } from "../export/machines.ts";
+import { withoutTls } from "../../../resources/link/join_transport.ts";
 
 /** The join URLs of the server. */
 export type JoinUrls = Pick<Config, "machineApiAdvertisedUrl" | "formerMachineApiUrls">;
@@ -89,7 +90,7 @@ function* usesOf(state: StateView, id: string, config: string, urls: readonly st
   const inConfig = [...usesInConfig(config, urls)];
   yield* inConfig;
   const image = imageUrlOf(state, id);
-  const isOldImage = image !== undefined && image !== own;
+  const isOldImage = image !== undefined && image !== own && image !== withoutTls(own);
   if (isOldImage) {
     const isSealed = config !== "" &&
       kmsOnlyMachines([[id, config]]).some((each) => each.needsServer);
@@ -118,7 +119,7 @@ export async function findMachineUses(state: StateView, settings: JoinUrls): Pro
     const cluster = applied?.metadata.labels[LABEL_CLUSTER] ?? "";
     for (const use of usesOf(state, id, applied?.spec.redactedCurrentMachineConfig ?? "", urls)) {
       const served = ["join", "setting", "userdata"].includes(use.kind) ||
-        urls.includes(use.address);
+        urls.some((url) => [url, withoutTls(url)].includes(use.address));
       uses.push({ detail: "", ...use, name, cluster, served });
     }
     await slicer.pause();

@@ -19,6 +19,7 @@ import { MachineJoinConfig } from "../../../resources/link/join_config.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { type Member, readerOf } from "./context.ts";
 import { requestedSchematic } from "./upgrade_risks.ts";
+import { joinArgumentsFor } from "../../../resources/link/join_transport.ts";
 
 /**
  * Covers the installation from boot media, and the upgrade of an installed machine to the cluster's
@@ -38,7 +39,7 @@ export async function predictFirstImageRisks(
   const { running, cluster } = facts;
   if (!running || !cluster || running.isInstalled && running.talos === talos) return [];
   const joinArgs = peekResource(state, MachineJoinConfig, id)?.spec.config?.kernelArgs ?? [];
-  const text = predictSchematic(facts, joinArgs);
+  const text = predictSchematic(facts, joinArgumentsFor(joinArgs, facts.settings.joinTransport));
   const schematic = text === undefined ? undefined : { text };
   return imageRisksOf(id, facts, { version: cluster.spec.talosVersion, schematic }, source);
 }

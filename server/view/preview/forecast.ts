@@ -56,6 +56,7 @@ import { predictUntestedTalos } from "./untested_talos.ts";
 import { predictUrgentEffects } from "./urgent.ts";
 import { predictInheritance, predictLeftovers } from "./orphans.ts";
 import { predictFailedPatches } from "./failed_patches.ts";
+import { predictJoinTransport } from "./join_transport.ts";
 
 type Answered = Difference & DryRunResult;
 
@@ -108,6 +109,7 @@ export async function forecast(
     ...differences.flatMap((each) => warningsOf(context, each)),
     ...await predictDependencies(context, configs, differences),
     ...predictUntestedTalos(context),
+    ...predictJoinTransport(context),
     ...predictLeftovers(context),
     ...await predictUpgradeChecks(context),
     ...await predictUnknownExtensions(context),

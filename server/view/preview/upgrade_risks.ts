@@ -52,6 +52,7 @@ import {
 } from "../../../controllers/safety/config_risk/external_upgrade.ts";
 import { findExternalTalosDowngrade } from "../../../controllers/safety/risk/downgrade.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { joinArgumentsFor } from "../../../resources/link/join_transport.ts";
 
 const CAUSES = [Cluster, MachineSet, MachineSetNode, ExtensionsConfiguration, KernelArgs];
 
@@ -115,7 +116,11 @@ async function predictImageRisks(
   // In a rollback, a machine that was not upgraded yet stays as it is.
   if (installed === undefined || isNewTalos && installed.version === version) return [];
   const joinArgs = peekResource(after, MachineJoinConfig, id)?.spec.config?.kernelArgs ?? [];
-  const text = predictSchematic(facts, earlier, joinArgs);
+  const text = predictSchematic(
+    facts,
+    earlier,
+    joinArgumentsFor(joinArgs, facts.settings.joinTransport),
+  );
   if (!isNewTalos && text === undefined) return [];
   return imageRisksOf(id, facts, { version, schematic: text === undefined ? text : { text } });
 }

@@ -24,6 +24,7 @@ import { creation } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { keyPlan, LIFETIMES } from "../access/key_step.tsx";
 import { FormDialog } from "../../core/preview/form_dialog.tsx";
+import { joinTransportOf } from "../../../resources/link/join_transport.ts";
 
 type Provider = Resource<typeof InfraProviderCombinedStatus>;
 
@@ -37,6 +38,7 @@ function stateOf({ spec: { health } }: Provider) {
 /** Renders the Providers tab. */
 export function Providers() {
   const providers = useResources(InfraProviderCombinedStatus);
+  const registered = useResources(InfraProvider).value;
   const waits =
     useResources(ControllerWait, { labels: { [LABEL_ITEM_TYPE]: InfraProvider.type } }).value;
   const [isAdding, setAdding] = useState(false);
@@ -52,13 +54,20 @@ export function Providers() {
       cell: ({ metadata, spec }) =>
         LABEL_STATIC_PROVIDER in metadata.labels ? "static" : spec.health?.initialized && "dynamic",
     },
+    {
+      title: "Join",
+      width: 90,
+      cell: ({ metadata }) =>
+        joinTransportOf(registered?.find((each) => each.metadata.id === metadata.id)),
+    },
     { title: "State", width: 140, cell: stateOf },
     {
       title: "Reason",
       width: 240,
       grow: 4,
       cell: ({ metadata, spec }) =>
-        waits?.find((wait) => wait.spec.itemId === metadata.id)?.spec.reason ?? spec.health?.error,
+        waits?.find((wait) => wait.spec.itemId === metadata.id)?.spec.reason ??
+          (spec.health?.error || spec.joinWarning),
     },
   ];
   return (

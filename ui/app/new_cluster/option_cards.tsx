@@ -18,6 +18,7 @@ import { Extensions } from "../add/boot_media.tsx";
 import { type DraftProps, extensionsOf, fieldErrorsOf, withCluster } from "./cluster_draft.ts";
 import { findNetworkPatches } from "./draft_items.ts";
 import { DEFAULT_SUBNETS, type NetworkSettings } from "./network_patches.ts";
+import { CLUSTER_EXPOSURE } from "../../../resources/link/join_transport.ts";
 
 const CNIS = [
   { value: "flannel", label: "Flannel (Talos default)" },
@@ -102,6 +103,9 @@ export function DataCard(props: DraftProps) {
   const store = useResources(EtcdBackupStoreStatus).value?.[0]?.spec.configurationName;
   const { defaultInterval } = useResources(FeaturesConfig).value?.[0]?.spec.etcdBackupSettings ??
     {};
+  const { key } = SETTINGS.joinTransport;
+  const { [key]: transport, ...others } = draft.cluster.annotations ?? {};
+  const needsPlaintext = features?.diskEncryption && kms?.[0]?.spec.needsPlaintextJoin;
   return (
     <Card title="Encryption and backups" help="clusters/encryption">
       <Checkbox
@@ -117,6 +121,17 @@ export function DataCard(props: DraftProps) {
           ? `Not possible on this server: ${kms[0].spec.problem}.`
           : "Possible only now. The machines then need this server to boot."}
       />
+      {(needsPlaintext || transport === "plaintext") && (
+        <Checkbox
+          label="Join without TLS at boot"
+          value={transport === "plaintext"}
+          onChange={(isOn) =>
+            onChange(withCluster(draft, {
+              annotations: isOn ? { ...others, [key]: "plaintext" } : others,
+            }))}
+          hint={`Encrypted disks need this if the join URL has no public certificate. ${CLUSTER_EXPOSURE}`}
+        />
+      )}
       <TextField
         label="etcd backup interval"
         placeholder={defaultInterval
