@@ -845,7 +845,7 @@ export interface Schemas {
   "batuta.IssuedToken": { token: string; info?: Schemas["batuta.TokenInfo"] };
   "batuta.JoinRefusalSpec": { reason: string; remoteAddress: string; lastSeen?: string; code: string; severity: string };
   "batuta.KMSRefusalSpec": { reason: string; boot: string };
-  "batuta.KMSStatusSpec": { endpoint: string; problem: string; assumeInstallerJoins: boolean };
+  "batuta.KMSStatusSpec": { endpoint: string; problem: string; assumeInstallerJoins: boolean; needsPlaintextJoin: boolean };
   "batuta.KubernetesEvent": { uid: string; warning: boolean; reason: string; message: string; kind: string; namespace: string; name: string; node: string; count: number; lastSeenMs: number };
   "batuta.KubernetesManifestGroupStatusSpec": { sha256: string; syncedMs: number; objects: Schemas["batuta.KubernetesManifestGroupStatusSpec.Item"][]; error: string; appliedSha256: string; kept: string[]; released: Record<string, string> };
   "batuta.KubernetesManifestGroupStatusSpec.Item": { group: string; kind: string; namespace: string; name: string; state: string; diff: string; error: string; isKept: boolean };
@@ -1290,7 +1290,7 @@ export interface Schemas {
   "specs.InfraMachineConfigSpec": { powerState: "POWER_STATE_DEFAULT" | "POWER_STATE_OFF" | "POWER_STATE_ON"; acceptanceStatus: "PENDING" | "ACCEPTED" | "REJECTED"; extraKernelArgs: string; requestedRebootId: string; cordoned: boolean; powerOffRequestId: string };
   "specs.InfraMachineSpec": { preferredPowerState: "POWER_STATE_OFF" | "POWER_STATE_ON"; acceptanceStatus: "PENDING" | "ACCEPTED" | "REJECTED"; clusterTalosVersion: string; extensions: string[]; wipeId: string; extraKernelArgs: string; requestedRebootId: string; cordoned: boolean; installEventId: string; nodeUniqueToken: string; powerOffRequestId: string };
   "specs.InfraMachineStatusSpec": { powerState: "POWER_STATE_UNKNOWN" | "POWER_STATE_OFF" | "POWER_STATE_ON"; readyToUse: boolean; lastRebootId: string; lastRebootTimestamp?: string; installed: boolean; wipedNodeUniqueToken: string; lastPowerOffId: string };
-  "specs.InfraProviderCombinedStatusSpec": { name: string; description: string; icon: string; health?: Schemas["specs.InfraProviderCombinedStatusSpec.Health"]; version: string };
+  "specs.InfraProviderCombinedStatusSpec": { name: string; description: string; icon: string; health?: Schemas["specs.InfraProviderCombinedStatusSpec.Health"]; version: string; joinWarning: string };
   "specs.InfraProviderCombinedStatusSpec.Health": { connected: boolean; error: string; initialized: boolean };
   "specs.InfraProviderHealthStatusSpec": { lastHeartbeatTimestamp?: string; error: string };
   "specs.InfraProviderSpec": Record<string, never>;
@@ -1397,7 +1397,7 @@ export interface Schemas {
   "specs.SecurityState": { secureBoot: boolean; bootedWithUki: boolean; fipsState: "FIPS_STATE_DISABLED" | "FIPS_STATE_ENABLED" | "FIPS_STATE_STRICT" };
   "specs.ServiceAccountStatusSpec": { role: string; publicKeys: Schemas["specs.ServiceAccountStatusSpec.PgpPublicKey"][]; expiration?: string };
   "specs.ServiceAccountStatusSpec.PgpPublicKey": { id: string; armored: string; expiration?: string; created?: string; lastUsed?: string };
-  "specs.SiderolinkAPIConfigSpec": { machineApiAdvertisedUrl: string; wireguardAdvertisedEndpoint: string; enforceGrpcTunnel: boolean; eventsPort: number; logsPort: number; formerJoinUrls: string[]; servedJoinUrls: string[]; joinCa: string };
+  "specs.SiderolinkAPIConfigSpec": { machineApiAdvertisedUrl: string; wireguardAdvertisedEndpoint: string; enforceGrpcTunnel: boolean; eventsPort: number; logsPort: number; trustedRoots: string; formerJoinUrls: string[]; servedJoinUrls: string[]; joinCa: string };
   "specs.SiderolinkCounterSpec": { bytesReceived: string; bytesSent: string; lastAlive?: string };
   "specs.SiderolinkSpec": { nodeSubnet: string; nodePublicKey: string; lastEndpoint: string; connected: boolean; virtualAddrport: string; remoteAddr: string; nodeUniqueToken: string; claimants: Schemas["batuta.Claimant"][] };
   "specs.StripeSettings": { enabled: boolean; minCommit: number };
