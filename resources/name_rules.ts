@@ -77,7 +77,11 @@ function labelProblem({ metadata }: Change, key: string, value: string): string 
     const isPlain = !/\p{Cc}/u.test(text) && escapeDirections(text) === text;
     return isPlain ? undefined : "must not contain control characters";
   }
-  if (metadata.type !== MachineLabel.type) return undefined;
+  return metadata.type === MachineLabel.type ? machineLabelProblem(key, value) : undefined;
+}
+
+/** Why a machine cannot have a label, worded to follow the label's name. */
+export function machineLabelProblem(key: string, value: string): string | undefined {
   if (!/^\S+$/.test(key)) return "must have a key that is not empty and has no spaces";
   return selectorProblem(key) ?? selectorProblem(value);
 }

@@ -25,7 +25,7 @@ const PATTERNS: readonly RegExp[] = [
   new RegExp(String.raw`(\bFingerprint${GAP}[0-9a-f]*[\\"',\s]{1,16}Token${GAP})${VALUE}`, "gi"),
   new RegExp(String.raw`((?:join|unique)[-_ ]?token${GAP})${VALUE}`, "gi"),
   // A signed join token: a version prefix followed by a JSON object in base64.
-  /(\bv[12]:)eyJ[A-Za-z0-9+/=]+/g,
+  /(\bv[123]:)eyJ[A-Za-z0-9+/=]+/g,
 ];
 
 /** The minimum length of a known secret. A shorter one could match parts of ordinary words. */

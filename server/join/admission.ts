@@ -47,10 +47,19 @@ import type { Reason } from "../../lib/base/reason.ts";
 import { type Claimant, describeClaim } from "../../resources/link/identity.ts";
 import { JoinReason } from "../../resources/reasons/join.ts";
 
+interface TokenLabels {
+  /** The labels that a new machine gets from its token. */
+  readonly labels?: Readonly<Record<string, string>>;
+}
+
 /** The result of validating the presented join token. */
 export type TokenVerdict =
-  | { readonly kind: "plain" }
-  | { readonly kind: "provider"; readonly providerId: string; readonly requestId: string }
+  | TokenLabels & { readonly kind: "plain" }
+  | TokenLabels & {
+    readonly kind: "provider";
+    readonly providerId: string;
+    readonly requestId: string;
+  }
   | {
     readonly kind: "invalid";
     readonly reason: string;

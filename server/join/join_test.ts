@@ -15,10 +15,11 @@ import type { JoinPort, JoinRequest } from "../../link/provision/provision.ts";
 import { NethelpersLinkType } from "../../proto/gen/talos/resource/enums_pb.ts";
 import {
   ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN,
+  ANNOTATION_MAX_USES,
   ANNOTATION_RECLAIMED_WITHOUT_NODE_TOKEN,
   LABEL_CACHED_MACHINE,
 } from "../../resources/labels.ts";
-import { JoinToken } from "../../resources/link/join_token.ts";
+import { JoinToken, JoinTokenUsage } from "../../resources/link/join_token.ts";
 import { Link, LinkStatus, NodeUniqueToken } from "../../resources/link/link.ts";
 import { JoinRefusal, MachineReadmission } from "../../resources/link/admission.ts";
 import { TalosLinkStatus } from "../../resources/talos_cache/network.ts";
@@ -32,8 +33,12 @@ import {
   decoded,
   peekResource,
   putResource,
+  removeResource,
   replaceResource,
 } from "../../lib/cosi/typed.ts";
+import { MachineLabel } from "../../resources/machine/machine.ts";
+import { SiderolinkAPIConfig } from "../../resources/link/join_config.ts";
+import { joinConfigOf } from "../services/management/join_tokens.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001" as MachineId;
 const TOKEN = JSON.stringify({ Fingerprint: "f", Token: "node-token" });
@@ -394,4 +399,41 @@ Deno.test("a server that is behind postpones new machines, but admits those that
   load.add("keepingUp", 100);
   await join(fixture, "new", { machineId });
   strictEqual(fixture.state.snapshot(Link).length, 2);
+});
+
+/** The token in the join configuration that clients get for these labels. */
+async function labeledToken(state: StateCore, machineLabels: Record<string, string>) {
+  const spec = { machineApiAdvertisedUrl: "https://a.example.org", eventsPort: 1, logsPort: 2 };
+  await putResource(state, SiderolinkAPIConfig, { id: "a", spec });
+  const request = { joinToken: "join", useGrpcTunnel: false, machineLabels };
+  const [argument = ""] = joinConfigOf(state, request, 0).kernelArgs;
+  return new Secret(new URL(argument.replace(/^[^=]*=/, "")).searchParams.get("jointoken") ?? "");
+}
+
+Deno.test("a new machine gets the labels of its token once, within the token's limits", async () => {
+  await using fixture = await startFixture();
+  const { state } = fixture;
+  const annotations = { [ANNOTATION_MAX_USES]: "1" };
+  await putResource(state, JoinToken, { id: "join", annotations, spec: {} });
+  const joinToken = await labeledToken(state, { rack: "a" });
+  await join(fixture, "boot-1", { joinToken });
+  deepStrictEqual(peekResource(state, MachineLabel, ID)?.metadata.labels, { rack: "a" });
+  strictEqual(peekResource(state, JoinTokenUsage, ID)?.spec.tokenId, "join");
+  const machineId = ID.replace(/1$/, "2") as MachineId;
+  await rejects(join(fixture, "other", { machineId, joinToken }), /used up/);
+  await removeResource(state, MachineLabel, ID);
+  fixture.isAlive = false;
+  await join(fixture, "boot-2", { joinToken });
+  strictEqual(peekResource(state, MachineLabel, ID), undefined);
+});
+
+Deno.test("a token's labels do not replace a user's, and must be usable", async () => {
+  await using fixture = await startFixture();
+  const { state } = fixture;
+  await putResource(state, MachineLabel, { id: ID, labels: { rack: "b" }, spec: {} });
+  await join(fixture, "boot-1", { joinToken: await labeledToken(state, { rack: "a" }) });
+  deepStrictEqual(peekResource(state, MachineLabel, ID)?.metadata.labels, { rack: "b" });
+  await rejects(labeledToken(state, { "omni.sidero.dev/cluster": "a" }), /reserved/);
+  await rejects(labeledToken(state, { rack: "a,b" }), /"rack" must not contain/);
+  await rejects(labeledToken(state, { rack: "a".repeat(700) }), /fewer or shorter labels/);
 });

@@ -24,7 +24,7 @@ import {
 import { hardwareUuidOf, withHardwareUuid } from "../../resources/link/identity.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineReadmission } from "../../resources/link/admission.ts";
-import { MachineStatusSnapshot } from "../../resources/machine/machine.ts";
+import { MachineLabel, MachineStatusSnapshot } from "../../resources/machine/machine.ts";
 import type { Address } from "./address.ts";
 import type { Admission, TokenVerdict } from "./admission.ts";
 import { type IdentifiedRequest, identify } from "./identity.ts";
@@ -88,12 +88,24 @@ export async function writeLink(
     if (peekResource(state, MachineStatusSnapshot, request.machineId) !== undefined) {
       await removeResource(state, MachineStatusSnapshot, request.machineId);
     }
+    await writeTokenLabels(state, request.machineId, verdict);
     await createResource(state, Link, request.machineId, content);
   } else await replaceResource(state, Link, link, content);
   // A readmission is valid for one admission, whichever rule admitted the machine.
   if (peekResource(state, MachineReadmission, request.machineId) !== undefined) {
     await removeResource(state, MachineReadmission, request.machineId);
   }
+}
+
+/** Precedes the Link, so that no machine class sees the machine without them. A user's labels stay. */
+async function writeTokenLabels(
+  state: StateCore,
+  id: string,
+  verdict: TokenVerdict,
+): Promise<void> {
+  if (verdict.kind === "invalid" || verdict.labels === undefined) return;
+  if (peekResource(state, MachineLabel, id) !== undefined) return;
+  await createResource(state, MachineLabel, id, { labels: verdict.labels, spec: {} });
 }
 
 /** Wraps a join port, and records on each Link the address at which the machine called. */

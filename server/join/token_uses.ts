@@ -17,7 +17,7 @@ import { JoinToken, JoinTokenUsage, JoinTokenUse } from "../../resources/link/jo
 import { Link } from "../../resources/link/link.ts";
 import { limitsOf, tokenFingerprint } from "../../resources/link/join_token_terms.ts";
 import type { TokenVerdict } from "./admission.ts";
-import { defaultToken, ended, validateJoinToken } from "./tokens.ts";
+import { defaultToken, ended, tokenIdOf, validateJoinToken } from "./tokens.ts";
 
 type Presented = Pick<JoinRequest, "machineId" | "joinToken"> & { readonly hardwareUuid?: string };
 
@@ -36,11 +36,11 @@ export interface TokenUses {
 export function createTokenUses(state: StateCore): TokenUses {
   /** By fingerprint: the IDs of the uses that are stored or about to be. */
   const taken = new Map<string, Set<string>>();
-  const bookOf = ({ machineId, joinToken }: Presented) => {
-    const token = peekResource(state, JoinToken, joinToken.reveal());
+  const bookOf = (machineId: string, tokenId: string) => {
+    const token = peekResource(state, JoinToken, tokenId);
     const { maxUses, machines } = limitsOf(token?.metadata ?? { annotations: {} });
     if (maxUses === undefined) return { machines };
-    const fingerprint = tokenFingerprint(joinToken.reveal());
+    const fingerprint = tokenFingerprint(tokenId);
     const labels = { [LABEL_JOIN_TOKEN]: fingerprint };
     const uses = taken.get(fingerprint) ??
       new Set(listResources(state, JoinTokenUse, labels).map(({ metadata }) => metadata.id));
@@ -51,7 +51,7 @@ export function createTokenUses(state: StateCore): TokenUses {
     judge: (request, nowMs) => {
       const verdict = validateJoinToken(state, request.joinToken, nowMs);
       if (verdict.kind !== "plain") return verdict;
-      const { machines, counted } = bookOf(request);
+      const { machines, counted } = bookOf(request.machineId, tokenIdOf(state, request.joinToken));
       if (
         machines?.some((id) => id === request.machineId || id === request.hardwareUuid) === false
       ) {
@@ -62,7 +62,8 @@ export function createTokenUses(state: StateCore): TokenUses {
     },
     record: async (request, verdict) => {
       if (verdict.kind === "invalid") return;
-      const { counted } = bookOf(request);
+      const own = verdict.kind === "plain" ? tokenIdOf(state, request.joinToken) : undefined;
+      const { counted } = own === undefined ? {} : bookOf(request.machineId, own);
       if (counted !== undefined) {
         // If the write fails, the use stays reserved for this machine, which will retry.
         const { uses, id, labels } = counted;
@@ -71,7 +72,7 @@ export function createTokenUses(state: StateCore): TokenUses {
       }
       // A provider's secret is deleted with the provider, so its machines are configured with the
       // default token.
-      const tokenId = verdict.kind === "plain" ? request.joinToken.reveal() : defaultToken(state);
+      const tokenId = own ?? defaultToken(state);
       await putResource(state, JoinTokenUsage, { id: request.machineId, spec: { tokenId } });
     },
   };

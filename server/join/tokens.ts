@@ -20,9 +20,12 @@ import {
   type JoinToken as ParsedToken,
   MACHINE_REQUEST_KEY,
   parseJoinToken,
+  signerFingerprint,
 } from "../../talos/config/join_token.ts";
 import type { TokenVerdict } from "./admission.ts";
 import { listResources, peekResource } from "../../lib/cosi/typed.ts";
+import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { tokenLabelsProblem } from "../../resources/link/token_labels.ts";
 
 /** Validates a presented token. The result never contains the token. */
 export function validateJoinToken(
@@ -44,9 +47,35 @@ export function validateJoinToken(
     if (codeOf(error) !== "invalidArgument") throw error;
     return invalid("the join token is malformed");
   }
-  return token.version === "plain"
-    ? judgePlain(state, text, nowMs)
-    : judgeSigned(state, token, nowMs);
+  if (token.version === "plain") return judgePlain(state, text, nowMs);
+  const verdict = token.signer === ""
+    ? judgeSigned(state, token, nowMs)
+    : judgePlain(state, findSigner(state, token), nowMs);
+  if (verdict.kind === "invalid" || token.version !== "3") return verdict;
+  const problem = tokenLabelsProblem(token.labels);
+  return problem === undefined
+    ? { ...verdict, labels: token.labels }
+    : invalid("the join token has a label that machines may not set");
+}
+
+/** The ID of the JoinToken behind a presented token whose verdict is "plain". */
+export function tokenIdOf(state: StateCore, presented: Secret): string {
+  const token = parseJoinToken(presented.reveal());
+  return token.signer === "" ? token.secret : findSigner(state, token);
+}
+
+/** Any stranger can present a token, which must not cost a hash of every stored one. */
+const fingerprints = new WeakMap<RawResource, string>();
+
+/** The stored or deleted join token that has signed a token; empty if there is none. */
+function findSigner(state: StateCore, token: ParsedToken): string {
+  const signer = [JoinToken, IssuedJoinToken].flatMap((type) => state.snapshot(type)).find(
+    (each) => {
+      if (!fingerprints.has(each)) fingerprints.set(each, signerFingerprint(each.metadata.id));
+      return fingerprints.get(each) === token.signer;
+    },
+  )?.metadata.id;
+  return signer !== undefined && isJoinTokenValid(token, signer) ? signer : "";
 }
 
 /** The token that is used when a request names none; empty before the state is seeded. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { Secret } from "../../lib/base/redact.ts";
 import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
@@ -11,6 +11,7 @@ import {
   encodeJoinToken,
   INFRA_PROVIDER_KEY,
   MACHINE_REQUEST_KEY,
+  signerFingerprint,
 } from "../../talos/config/join_token.ts";
 import { validateJoinToken } from "./tokens.ts";
 
@@ -78,5 +79,37 @@ Deno.test("validateJoinToken() accepts a token that a declared provider signed",
       sign("2", "provider-secret", { ...SIGNED, [INFRA_PROVIDER_KEY]: "unknown" }),
       "the join token names an infrastructure provider that is not declared",
     );
+  });
+});
+
+/** Made by the package `jointoken` of Omni's client 1.15.2. */
+const OF_CLIENT = {
+  second:
+    "v3:eyJleHRyYV9kYXRhIjpudWxsLCJsYWJlbHMiOnsicmFjayI6ImFcdTAwMjZiIiwi0LfQvtC90LAiOiIifSwidG9rZW5fZnAiOiJFZllpc3FZd0JGMHVwSXVIIiwic2lnbmF0dXJlIjoiQjg4Y2M3Y1RIZlZwZmZqZXdtMEpYTlV2WFZlTzlzdzU4eW15Y2hQRkQ5MD0ifQ==",
+  provider:
+    "v3:eyJleHRyYV9kYXRhIjp7Im9tbmkuc2lkZXJvLmRldi9pbmZyYS1wcm92aWRlci1pZCI6InByb3htb3gifSwibGFiZWxzIjp7InJhY2siOiJhIn0sInNpZ25hdHVyZSI6InR6TlNlNkt1cjBYNVhyVDR0UjJHN3paYXVUWUdYYUtjUnVzSS8vODR2Z3M9In0=",
+};
+
+Deno.test("a token with labels is encoded and validated as Omni's client does it", async () => {
+  const labels = { rack: "a&b", "зона": "" };
+  strictEqual(encodeJoinToken({ secret: "second", version: "3", labels }), OF_CLIENT.second);
+  deepStrictEqual(["first", "a", "b", "c"].map(signerFingerprint), [
+    "OCaYUQVmNT4GLcO4",
+    "7ik7vW4dAmrcOxHF",
+    "dCAnV7q7ztsSsQNi",
+    "GfdtEN0ykLTKngkO",
+  ]);
+  await withTokens((judge) => {
+    const signedBy = (secret: string, labels = {}) =>
+      judge(encodeJoinToken({ secret, version: "3", labels }));
+    strictEqual(judge(OF_CLIENT.second), "plain");
+    strictEqual(judge(OF_CLIENT.provider), "proxmox/");
+    strictEqual(signedBy("revoked"), "the join token is revoked");
+    strictEqual(signedBy("expired"), "the join token has expired");
+    strictEqual(signedBy("unknown"), "the join token is not known");
+    match(signedBy("first", { "omni.sidero.dev/cluster": "a" }), /may not set/);
+    match(signedBy("first", { a: "b".repeat(1000) }), /malformed/);
+    const edited = atob(OF_CLIENT.second.slice(3)).replace("rack", "role");
+    strictEqual(judge(`v3:${btoa(edited)}`), "the join token is not known");
   });
 });

@@ -4,12 +4,10 @@
 
 import { codeOf } from "../../../lib/base/errors.ts";
 import { parseSimpleYaml } from "../../../talos/config/yaml_read.ts";
+import { isSystemLabel } from "../../../resources/link/token_labels.ts";
 
 /** The Talos META key under which clients store machine labels. */
 const META_LABELS = 12;
-
-/** System labels control cluster membership, so a machine must not set them itself. */
-const OF_SYSTEM = /^(?:[^/]*\.)?(?:sidero\.dev|batuta\.altlinux\.org)\//;
 
 /** Limits on untrusted input: the number of labels, and the length of a label with its value. */
 const MAX_LABELS = 100;
@@ -25,7 +23,7 @@ export function safeLabels(labels: object): Record<string, string> {
     Object.entries(labels).filter(([, value]) => value === null || typeof value !== "object")
       .map(([name, value]) => [name, String(value ?? "")] as const)
       .filter(([name, value]) =>
-        name !== "" && !OF_SYSTEM.test(name) && name.length + value.length <= MAX_LENGTH
+        name !== "" && !isSystemLabel(name) && name.length + value.length <= MAX_LENGTH
       )
       .slice(0, MAX_LABELS),
   );

@@ -29,6 +29,8 @@ import { resetNodeToken } from "../../join/revocations.ts";
 import { defaultToken } from "../../join/tokens.ts";
 import { joinConfigWithSite, publicSite } from "../../seed/site_media.ts";
 import { encodeToken } from "../../seed/tokens.ts";
+import { encodeJoinToken, MAX_LABELED_TOKEN_LENGTH } from "../../../talos/config/join_token.ts";
+import { tokenLabelsProblem } from "../../../resources/link/token_labels.ts";
 
 export interface JoinTokenOptions {
   readonly state: StateCore;
@@ -109,7 +111,11 @@ export function joinTokenHandlers(
  */
 export function joinConfigOf(
   state: StateCore,
-  { joinToken, useGrpcTunnel }: { readonly joinToken: string; readonly useGrpcTunnel: boolean },
+  { joinToken, useGrpcTunnel, machineLabels = {} }: {
+    readonly joinToken: string;
+    readonly useGrpcTunnel: boolean;
+    readonly machineLabels?: Readonly<Record<string, string>>;
+  },
   nowMs: number,
 ): JoinConfig & { readonly token: string } {
   const token = joinToken || defaultToken(state);
@@ -137,10 +143,22 @@ export function joinConfigOf(
     ...makeJoinConfig({
       apiUrl: api.machineApiAdvertisedUrl,
       ca: api.joinCa,
-      joinToken: token,
+      joinToken: withLabels(token, machineLabels),
       useGrpcTunnel,
       eventSinkPort: api.eventsPort,
       logServerPort: api.logsPort,
     }),
   };
+}
+
+/** Signs labels with a join token. Without labels, the result is the token itself. */
+function withLabels(secret: string, labels: Readonly<Record<string, string>>): string {
+  if (Object.keys(labels).length === 0) return secret;
+  const token = encodeJoinToken({ secret, version: "3", labels });
+  const problem = token.length > MAX_LABELED_TOKEN_LENGTH
+    ? `the labels make the token ${token.length} characters long, and a kernel command line has ` +
+      `room for ${MAX_LABELED_TOKEN_LENGTH}; use fewer or shorter labels`
+    : tokenLabelsProblem(labels);
+  if (problem === undefined) return token;
+  throw new CodedError("invalidArgument", `Cannot make a join configuration: ${problem}`);
 }
