@@ -77,7 +77,7 @@ function keptByUnlock({ labels, annotations }: Metadata): unknown {
 
 /**
  * Refuses spec changes while the cluster is locked, and accidental removal of the lock. A template
- * cannot contain the lock, so a sync would drop it along with any other change.
+ * rarely has the lock, so a sync would drop it along with any other change.
  */
 const checkLock: ClusterRule = ({ metadata, spec, stored }, refuse) => {
   if (stored === undefined || !isLocked(stored)) return;

@@ -39,9 +39,12 @@ export function isDryRun({ metadata }: ManifestGroup): boolean {
   return !/^\s*false\s*$/i.test(metadata.annotations[ANNOTATION_DRY_RUN] ?? "false");
 }
 
-/** The part of a group's ID that stays the same when the group moves within its template. */
+/**
+ * The part of a group's ID that stays the same when the group moves within its template. It is the
+ * whole ID with `omnictl` 1.15.
+ */
 export function withoutPosition(id: string): string {
-  return id.replace(/^\d{3,}(?=-cluster-)/, "*");
+  return id.replace(/^\d{3,}-(?=cluster-)/, "");
 }
 
 /** The diffs and errors of a manifest group's objects. They can quote the objects. */

@@ -42,6 +42,7 @@ import { secretDeletions, secretWrites } from "./secret_changes.ts";
 import type { TemplateChange } from "./template_change.ts";
 import { isRemovalCancelable, withoutRemoval } from "../cluster/node_removal.ts";
 import { ClusterConfigVersionContract } from "../cluster/contract.ts";
+import { KubernetesManifestGroup, withoutPosition } from "../kubernetes/manifests.ts";
 
 /** A machine that a sync removes from its set, which wipes it. */
 export interface Wipe {
@@ -287,6 +288,14 @@ class Comparison {
     return fromBinary(schema, protoSpec).extensions.every((name) => wanted.includes(name));
   }
 
+  /** Whether this sync creates a manifest that `omnictl` 1.15 has stored without its position. */
+  #renames({ type, id }: Metadata): boolean {
+    return type === KubernetesManifestGroup.type &&
+      this.changes.some(({ verb, resource: { metadata } }) =>
+        verb === "create" && metadata.type === type && withoutPosition(metadata.id) === id
+      );
+  }
+
   /** Deletes, releases or keeps a resource that is not a set or a node. */
   removeUnwanted(stored: StoredResource, { prune }: SyncOptions): void {
     const { metadata } = stored;
@@ -304,7 +313,10 @@ class Comparison {
       else this.changes.push(...release);
       return;
     }
-    if (!prune && isHandMade(metadata, this.record) && !this.#takesOver(stored)) {
+    if (
+      !prune && isHandMade(metadata, this.record) && !this.#takesOver(stored) &&
+      !this.#renames(metadata)
+    ) {
       return void this.kept.push(metadata);
     }
     // A machine keeps its configuration until it has left, or it might reboot before its wipe.

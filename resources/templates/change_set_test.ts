@@ -10,6 +10,7 @@ import { ConfigPatch } from "../config/config_patch.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_IMAGE_SOURCES,
+  ANNOTATION_INACTIVE,
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_MAY_DRAIN,
   ANNOTATION_MAY_LEAVE,
@@ -22,6 +23,9 @@ import { keyOf, readExisting, typeOf } from "./existing.ts";
 import { exportTemplate } from "./export.ts";
 import { CLUSTER, CONTROL_PLANE, load, machine, TestState } from "./testing.ts";
 import { writeTemplate } from "./write.ts";
+import { ClusterConfigVersionContract } from "../cluster/contract.ts";
+import { KubernetesManifestGroup } from "../kubernetes/manifests.ts";
+import { inWriteOrder } from "./write_order.ts";
 
 const PATCH = "inline: {machine: {certSANs: [a.example.org]}}";
 const WORKERS = `---\nkind: Workers\nmachines: [${machine(2)}]\n`;
@@ -323,4 +327,71 @@ Deno.test("a sync does not leave the control plane without a machine", async () 
   for (const field of [`machines: [${machine(3)}]`, "machineClass: {name: any, size: 1}"]) {
     strictEqual((await plan(field)).isInSync, false);
   }
+});
+
+function withContract(version: string): string {
+  return BASE.replace("talos:\n", `talos:\n  configContract: ${version}\n`);
+}
+
+Deno.test("a template's contract is written before a new cluster, exported, and removed with its field", async () => {
+  const text = withContract("v1.12");
+  const { changes } = await new TestState().plan(text);
+  const pending = changes.map(({ resource }) => ({ ref: resource.metadata, draft: resource }));
+  const [first] = inWriteOrder(pending.toReversed(), () => undefined);
+  deepStrictEqual(first?.map(({ ref }) => ref.type), [ClusterConfigVersionContract.type]);
+  const state = await synced(text);
+  const { documents } = exportTemplate("c", await readExisting(state, { cluster: "c" }));
+  match(writeTemplate(documents), /configContract: v1.12/);
+  edit(state, ClusterConfigVersionContract, "c", { annotations: { [ANNOTATION_INACTIVE]: "" } });
+  await state.sync(text);
+  deepStrictEqual(stored(state, ClusterConfigVersionContract, "c").metadata.annotations, {});
+  ok(lines(await state.sync(BASE)).includes("delete ClusterConfigVersionContract c"));
+  // Another client's contract is no part of the template.
+  state.put(
+    draftOf(ClusterConfigVersionContract, newMetadata(ClusterConfigVersionContract, "c"), {
+      spec: { version: "v1.12" },
+    }),
+  );
+  deepStrictEqual(lines(await state.plan(BASE)), []);
+  await rejects(load(withContract("1.12")), /configContract must be a version such as/);
+  await rejects(load(withContract("v1.14")), /must not be newer than talos.version/);
+});
+
+Deno.test("a template locks and unlocks its cluster", async () => {
+  const state = await synced(BASE);
+  const steps = [["locked: true", true], ["", false], ["locked: true", true], [
+    "locked: false",
+    false,
+  ]] as const;
+  for (const [field, expected] of steps) {
+    await state.sync(`${field}\n${BASE}`);
+    strictEqual(
+      ANNOTATION_CLUSTER_LOCKED in stored(state, Cluster, "c").metadata.annotations,
+      expected,
+      field,
+    );
+  }
+});
+
+Deno.test("a sync takes over a manifest that omnictl 1.15 has named without its position", async () => {
+  const state = await synced(BASE);
+  for (const name of ["seed", "other"]) {
+    const metadata = newMetadata(KubernetesManifestGroup, `cluster-c-${name}`);
+    state.put(
+      draftOf(KubernetesManifestGroup, metadata, {
+        labels: { [LABEL_CLUSTER]: "c" },
+        annotations: { name },
+        spec: {},
+      }),
+    );
+  }
+  const manifest =
+    "{name: seed, mode: one-time, inline: [{apiVersion: v1, kind: Namespace, metadata: {name: a}}]}";
+  deepStrictEqual(
+    lines(await state.plan(`${CLUSTER}  manifests: [${manifest}]\n${CONTROL_PLANE}${WORKERS}`)),
+    [
+      "create KubernetesManifestGroup 200-cluster-c-seed",
+      "delete KubernetesManifestGroup cluster-c-seed",
+    ],
+  );
 });

@@ -9,6 +9,7 @@ import { Cluster } from "../cluster/cluster.ts";
 import { sizeOwnerOf, versionOwnerOf } from "../cluster/field_owner.ts";
 import { MachineSet } from "../cluster/machine_set.ts";
 import {
+  ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_MACHINE_LOCKED,
   LABEL_CLUSTER,
   LABEL_CLUSTER_MACHINE,
@@ -59,7 +60,11 @@ export function mergeMetadata(
     },
     annotations: {
       ...pick(stored.annotations, (key) => isServerAnnotation(key) && !dropped.includes(key)),
-      ...keepingLockNote(ANNOTATION_MACHINE_LOCKED, metadata.annotations, stored),
+      ...keepingLockNote(
+        stored.type === Cluster.type ? ANNOTATION_CLUSTER_LOCKED : ANNOTATION_MACHINE_LOCKED,
+        metadata.annotations,
+        stored,
+      ),
     },
   };
 }

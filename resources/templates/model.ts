@@ -73,6 +73,7 @@ export type ClusterDocument =
   & { readonly kind: "Cluster" }
   & SharedFields
   & Fields<{
+    locked: boolean;
     talos: Fields<{ version: string; configContract: string }>;
     kubernetes: Fields<{
       version: string;

@@ -116,6 +116,7 @@ const CLUSTER = mappingOf<ClusterDocument>({
   kind: oneOf("Cluster"),
   ...SHARED,
   annotations: annotationsWith(Object.values(SETTINGS)),
+  locked: BOOLEAN,
   talos: mappingOf<Part<ClusterDocument, "talos">>({ version: TEXT, configContract: TEXT }),
   kubernetes: mappingOf<Part<ClusterDocument, "kubernetes">>({
     version: TEXT,

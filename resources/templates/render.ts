@@ -17,6 +17,7 @@ import { variableOf, variableSourcesOf } from "../config/machine_assignment.ts";
 import { KubernetesHealthCheck } from "../kubernetes/health_check.ts";
 import { KubernetesManifestGroup } from "../kubernetes/manifests.ts";
 import {
+  ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_FROM_TEMPLATE,
   ANNOTATION_INACTIVE,
   ANNOTATION_MACHINE_LOCKED,
@@ -274,7 +275,11 @@ class Renderer {
     }
     this.#add(Cluster, cluster.name ?? "", faults.locate(cluster), {
       spec: clusterSpecOf(cluster),
-      ...described(cluster, {}, MANAGED),
+      ...described(cluster, {}, {
+        ...MANAGED,
+        ...cluster.locked && { [ANNOTATION_CLUSTER_LOCKED]: "" },
+      }),
+      ...cluster.locked === false && { clears: [ANNOTATION_CLUSTER_LOCKED] },
     });
     this.#addPatches(cluster, scope, WEIGHT.cluster);
     for (const [index, item] of (cluster.kubernetes?.manifests ?? []).entries()) {

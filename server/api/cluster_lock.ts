@@ -3,7 +3,7 @@
 /**
  * Maintains the annotation that keeps a template sync from removing a cluster's lock.
  *
- * A template cannot contain the lock, so `omnictl cluster template sync` sends the Cluster without
+ * If a template lacks the lock, `omnictl cluster template sync` sends the Cluster without
  * it, as `omnictl cluster unlock` does. But a sync replaces all annotations, and an unlock keeps the
  * others. The server therefore stores a guard annotation beside the lock, and the rules of a Cluster
  * refuse a write that removes both. The guard has the prefix `omni.sidero.dev/`, because `omnictl`
