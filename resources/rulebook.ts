@@ -43,7 +43,7 @@ import {
   machineRequestSetRules,
   machineRequestStatusRules,
 } from "./provider/machine_request_rules.ts";
-import { applyRules, type RuleContext, type TypeRules } from "./rules.ts";
+import { applyRules, type Rule, type RuleContext, type TypeRules } from "./rules.ts";
 import {
   infraMachineBmcConfigRules,
   infraMachineConfigRules,
@@ -60,6 +60,8 @@ import { checkNotMoving } from "./cluster/move_rules.ts";
 import { talosReleaseRules } from "./talos/release_rules.ts";
 import { contractRules } from "./cluster/contract_rules.ts";
 import { checkActive } from "./inactive.ts";
+import type { DescMessage } from "@bufbuild/protobuf";
+import { checkUnknownFields } from "./ignored_writes.ts";
 
 const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   accessPolicyRules,
@@ -115,13 +117,20 @@ const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
  * @throws CodedError `invalidArgument` with all `form` errors, or else with all `meaning` errors.
  */
 export function checkChange(
-  { type, access }: ResourceType,
+  declared: ResourceType,
   change: Change,
   context: RuleContext,
 ): void {
+  const { type, access } = declared;
+  const checkKnown: Rule<DescMessage> = (change, refuse) =>
+    checkUnknownFields(declared, change, refuse);
   const { form = [], meaning = [] } = RULEBOOK.get(type) ?? {};
   const fieldPolicies = typeof access === "object" ? [access.validate] : [];
   applyRules(change, [checkNotMoving], context);
-  applyRules(change, [...fieldPolicies, checkNames, checkKeys, checkActive, ...form], context);
+  applyRules(
+    change,
+    [...fieldPolicies, checkKnown, checkNames, checkKeys, checkActive, ...form],
+    context,
+  );
   applyRules(change, meaning, context);
 }

@@ -74,6 +74,8 @@ Deno.test("searchLog() filters and orders across pages, also after the clock was
   deepStrictEqual(await fixture.ids({ orderBy: "cluster" }), all.toSorted((a, b) => a % 3 - b % 3));
   deepStrictEqual(await fixture.ids({ search: `узел "1" 5%'` }), [7]);
   deepStrictEqual(await fixture.ids({ type: "create" }), []);
+  deepStrictEqual(await fixture.ids({ address: "192.0.2.1" }), all);
+  deepStrictEqual(await fixture.ids({ address: "192.0.2" }), []);
 });
 
 Deno.test("old events are deleted, and their IDs are not reused after a restart", async () => {

@@ -18,7 +18,7 @@ import {
 } from "../../resources/auth/token_exchange_rule.ts";
 import { checkTokenScope } from "../../resources/auth/token_scope.ts";
 import type { Caller } from "../../lib/rpc/grpc/caller.ts";
-import { implementService, type Service } from "../../lib/rpc/grpc/service.ts";
+import { implementStrictService, type Service } from "../../lib/rpc/grpc/service.ts";
 import { revokeKey } from "../accounts/keys.ts";
 import { getAccount } from "../accounts/users.ts";
 import type { AuditAction } from "../audit/event.ts";
@@ -92,7 +92,7 @@ export function createBearerTokenService(context: Context, maxLifetimeMs: number
   const findRule = createRuleFinder(state, clock);
   // The jobs of a pipeline start together, and runners share addresses.
   const limit = createLimit(clock, "token exchanges", { burst: 60, everyMs: 1000 });
-  return implementService(TokenService, {
+  return implementStrictService(TokenService, {
     async create(request, call) {
       const order = orderOf(context, request, maxLifetimeMs);
       const issued = await storeToken(state, order, clock.nowMs());

@@ -102,7 +102,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     EndpointIsOneControlPlane EndpointLacksControlPlanes EndpointNotVerified RunningConfigUnknown
     PodMTULowered HostFirewallEnabled UpgradeToolRunning AutoscalerRunning
     GitOpsToolRunning SurveyIncomplete
-    EndpointRemoved CoreDNSOnOneNode AccessInherited AccessOrphaned JoinHandshakeFailed
+    EndpointRemoved CoreDNSOnOneNode AccessInherited AccessOrphaned ResourceIgnored JoinHandshakeFailed
     EtcdQuorumLost EtcdNoSpace EtcdCorrupt EtcdNearQuota
     WorkloadWithoutRoom FirewallBlocksWorkload HealthCheckIneffective
     ServerClockSkew WireGuardUnreachable ServerNameNotResolved ServerCertificateExpired

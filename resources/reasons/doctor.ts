@@ -78,6 +78,13 @@ export const DoctorReason = defineReasons({
       loss: { loss: "change", loses: "the rule, the token or the secret" },
     },
   ),
+  ResourceIgnored: finding(
+    "An earlier release has stored a resource or a field that has no effect.",
+    {
+      description: "Delete the resource, or write it again without that field or annotation.",
+      loss: { loss: "change", loses: "the resource or the field" },
+    },
+  ),
   SelectorTakenLiterally: finding(
     "A stored selector has quotes or other syntax of the machine filter. It is taken literally, so it may match everything or nothing.",
     "Correct the selector, and check in the plan which machines that changes.",

@@ -25,6 +25,7 @@ import { cleanImportedPatch } from "../../talos/config/patch/imported.ts";
 import { type Bundle, bundleFromYaml } from "../../talos/config/secrets/bundle.ts";
 import { checkSigningCas } from "../../talos/config/secrets/signing_cas.ts";
 import type { Decompressor } from "./compression/dictionary.ts";
+import { describeUnknownField, listUnknownFields } from "../../lib/base/unknown_fields.ts";
 
 /** A bundle with RSA keys has about 30 KiB. */
 const MAX_BUNDLE_BYTES = 256 << 10;
@@ -48,6 +49,12 @@ export function checkImportedSecrets({ metadata, protoSpec }: ResourceDraft): vo
     // The parser's error may quote a secret.
     throw refusal('spec.data must be a complete secrets bundle, as "talosctl gen secrets" writes');
   }
+  const [unknown] = listUnknownFields(
+    ImportedClusterSecret.schema,
+    fromBinary(ImportedClusterSecret.schema, protoSpec),
+    "spec",
+  );
+  if (unknown !== undefined) throw refusal(`spec ${describeUnknownField(unknown)}`);
   checkSigningCas(bundle);
 }
 

@@ -34,8 +34,8 @@ const INSTEAD = new Map<string, string>([
 ]);
 
 /**
- * Creates the check for the types of a catalogue. Other types are custom types of clients and are
- * allowed.
+ * Creates the check for the types of a catalogue. Other types pass, and `content_checks.ts` tells a
+ * client's own types from those that it expects the server to know.
  */
 export function createAvailability(
   types: readonly ResourceType[],

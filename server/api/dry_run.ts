@@ -27,7 +27,7 @@ import { sameRecord } from "../../lib/cosi/state/same_record.ts";
 import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
 import { TrialService } from "../../proto/gen/batuta/trial_pb.ts";
 import type { Caller } from "../../lib/rpc/grpc/caller.ts";
-import { implementService, type Service } from "../../lib/rpc/grpc/service.ts";
+import { implementStrictService, type Service } from "../../lib/rpc/grpc/service.ts";
 import { createOverlay, type Overlay } from "./overlay.ts";
 import { createPolicy, type PolicyOptions } from "./policy.ts";
 import { isRemovable } from "./removals.ts";
@@ -44,7 +44,7 @@ export interface DryRunOptions extends PolicyOptions {
 
 /** Creates the gRPC service for dry runs. */
 export function createDryRunService(options: DryRunOptions): Service {
-  return implementService(TrialService, {
+  return implementStrictService(TrialService, {
     apply: async ({ resources }, context) => {
       const trial = createDryRun(options, context);
       const outcomes: string[] = [];

@@ -12,7 +12,7 @@
 
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
 import type { Handlers, Service } from "../../lib/rpc/grpc/service.ts";
-import { implementService } from "../../lib/rpc/grpc/service.ts";
+import { implementStrictService } from "../../lib/rpc/grpc/service.ts";
 import type { ImageFactory } from "./schematics.ts";
 
 /** Batuta's name for the service. */
@@ -39,6 +39,6 @@ export function schematicHandlers(
 /** Creates the service under both of its names. */
 export function createManagementServices(handlers: ManagementHandlers): readonly Service[] {
   return [ManagementService.typeName, OWN_NAME].map((name) =>
-    implementService(ManagementService, handlers, { name })
+    implementStrictService(ManagementService, handlers, { name })
   );
 }

@@ -7,7 +7,7 @@ import {
   ChangeSetService,
   type RunRequest,
 } from "../../proto/gen/batuta/change_set_pb.ts";
-import { implementService, type Service } from "../../lib/rpc/grpc/service.ts";
+import { implementStrictService, type Service } from "../../lib/rpc/grpc/service.ts";
 import { type Requester, requesterOf } from "../view/preview/trial.ts";
 import type { ChangeSets } from "./change_sets.ts";
 import { MAX_CHANGES } from "../../controllers/shared/change_port.ts";
@@ -17,7 +17,7 @@ export function createChangeSetService(
   changeSets: ChangeSets,
   run: (request: RunRequest, requester: Requester) => Promise<ApplyChangesReply>,
 ): Service {
-  return implementService(ChangeSetService, {
+  return implementStrictService(ChangeSetService, {
     plan: ({ changes, now }, call) =>
       changeSets.plan(changes, { ...requesterOf(call), isDryRun: true, isUrgent: now }),
     owners: ({ changes }, call) => ({ warnings: changeSets.owners(changes, requesterOf(call)) }),

@@ -129,6 +129,7 @@ async function diagnoseFor(options: ViewOptions, caller: Caller) {
   return await diagnose({
     ...doctor,
     state: visible,
+    kinds: state.kinds(),
     problems: (await readOpenProblems(options)).filter(({ source }) => visible.has(source)),
     findMachine: machineFinder(state, visible, clock.nowMs()),
     readsAll: (type) => authorizer.readableScope(caller, type) === "all",

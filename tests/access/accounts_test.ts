@@ -107,6 +107,17 @@ Deno.test("service account keys are listed with their last use, and revoked indi
   );
   await state.teardownAndDestroy(refOf(PublicKey, publicKeyId));
   deepEqual([await first.use(), await second.use()], ["unauthenticated", "ok"]);
+  const third = await newKey(1);
+  const key = await management.renewServiceAccount(third);
+  await management.createServiceAccount({ name: "other", role: "Reader" });
+  await rejects(
+    management.revokeServiceAccountKey({ name: "other", publicKeyId: key.publicKeyId }),
+    /has no such key/,
+  );
+  equal(await third.use(), "ok");
+  await management.revokeServiceAccountKey({ name: "ci", publicKeyId: key.publicKeyId });
+  deepEqual([await third.use(), await second.use()], ["unauthenticated", "ok"]);
+  await management.destroyServiceAccount({ name: "other" });
   await management.destroyServiceAccount({ name: "ci" });
   equal(await second.use(), "unauthenticated");
   await poll(() => deepEqual(listResources(server.state, ServiceAccountStatus), []));

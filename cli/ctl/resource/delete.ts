@@ -59,7 +59,7 @@ export async function runDelete(
   const query = selector === undefined ? undefined : readSelector(selector);
   const timeoutMs = readTimeout(options.timeout);
   await withState(options, async (state, channel) => {
-    const definition = await resolveType(state, word);
+    const definition = await resolveType(state, word, options.namespace);
     const namespace = options.namespace ?? definition.namespace;
     const kind = { namespace, type: definition.type };
     const found = query === undefined

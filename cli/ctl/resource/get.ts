@@ -53,7 +53,7 @@ export async function runGet(
   }
   const selection = readSelection(selector);
   await withState(options, async (state) => {
-    const definition = await resolveType(state, word);
+    const definition = await resolveType(state, word, options.namespace);
     if (definition.type.startsWith("RedactedClusterMachineConfigs.")) {
       console.error('batuta: this type stays empty; run "batuta ctl machine config MACHINE"');
     }

@@ -95,8 +95,16 @@ function listed(names: readonly string[]): string {
   return names.map((name) => `  ${name}`).join("\n");
 }
 
-/** Resolves a type, or fails with a list of candidates. */
-export async function resolveType(state: State, word: string): Promise<TypeDefinition> {
+/**
+ * Resolves a type, or fails with a list of candidates.
+ *
+ * @param namespace Where to look for resources of a full type name that the server does not describe.
+ */
+export async function resolveType(
+  state: State,
+  word: string,
+  namespace = "default",
+): Promise<TypeDefinition> {
   const definitions = await listDefinitions(state);
   const match = matchType(word, definitions);
   switch (match.kind) {
@@ -105,6 +113,10 @@ export async function resolveType(state: State, word: string): Promise<TypeDefin
     case "several":
       throw usageError(`type "${word}" is ambiguous; it matches:\n${listed(match.types)}`);
     case "none": {
+      const isFullName = /^\w+(?:\.[\w-]+){2,}$/.test(word);
+      if (isFullName && (await state.list({ namespace, type: word })).length > 0) {
+        return { type: word, displayType: word, namespace, aliases: [], printColumns: [] };
+      }
       const meant = suggestTypes(word, definitions).map((name) => `"${name}"`).join(" or ");
       const advice = meant
         ? `did you mean ${meant}?`

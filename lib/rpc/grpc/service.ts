@@ -17,6 +17,7 @@ import { CodedError } from "../../base/errors.ts";
 import type { Caller } from "./caller.ts";
 import type { MetadataValue } from "./metadata.ts";
 import { limitItems } from "./item_limit.ts";
+import { describeUnknownField, listUnknownFields } from "../../base/unknown_fields.ts";
 
 /** The context of a handler: details of its call, and control of headers and trailers. */
 export interface CallContext extends Caller {
@@ -139,6 +140,14 @@ function methodOf(service: string, name: string, handler: RawMethod): ServiceMet
   return { service, name, path: `/${service}/${name}`, type: typeOf(handler), handler };
 }
 
+interface ServiceOptions<S extends DescService> {
+  readonly name?: string;
+  /** By method: the most items in a list of its request. They are counted before the decoding. */
+  readonly maxItems?: { readonly [M in keyof Handlers<S>]?: number };
+  /** Refuses a request with a field that the descriptor lacks. */
+  readonly isStrict?: boolean;
+}
+
 /**
  * Implements a service from its protobuf descriptor. Methods without a handler return UNIMPLEMENTED
  * with their name.
@@ -148,11 +157,7 @@ function methodOf(service: string, name: string, handler: RawMethod): ServiceMet
 export function implementService<S extends DescService>(
   desc: S,
   handlers: Partial<Handlers<S>>,
-  options: {
-    readonly name?: string;
-    /** By method: the most items in a list of its request. They are counted before the decoding. */
-    readonly maxItems?: { readonly [M in keyof Handlers<S>]?: number };
-  } = {},
+  options: ServiceOptions<S> = {},
 ): Service {
   const name = options.name ?? desc.typeName;
   const limits: Readonly<Record<string, number | undefined>> = options.maxItems ?? {};
@@ -160,9 +165,21 @@ export function implementService<S extends DescService>(
   const methods = unimplemented(desc, name).map(([method, absent]): ServiceMethod => {
     const handler = byName[method.localName];
     if (handler === undefined) return absent;
-    return { ...absent, handler: rawMethod(method, handler, limits[method.localName]) };
+    return {
+      ...absent,
+      handler: rawMethod(method, handler, limits[method.localName], options.isStrict),
+    };
   });
   return { name, methods };
+}
+
+/** Implements a service whose calls change something, and so must not ignore a newer client's field. */
+export function implementStrictService<S extends DescService>(
+  desc: S,
+  handlers: Partial<Handlers<S>>,
+  options: ServiceOptions<S> = {},
+): Service {
+  return implementService(desc, handlers, { ...options, isStrict: true });
 }
 
 type Unimplemented = readonly (readonly [DescMethod, ServiceMethod])[];
@@ -201,10 +218,21 @@ function typeOf(handler: RawMethod): MethodType {
   return "bidi" in handler ? "bidi_stream" : "server_stream";
 }
 
-function rawMethod(method: DescMethod, handler: LooseHandler, maxItems?: number): RawMethod {
+function rawMethod(
+  method: DescMethod,
+  handler: LooseHandler,
+  maxItems?: number,
+  isStrict = false,
+): RawMethod {
   const decode = (bytes: Uint8Array): unknown => {
     if (maxItems !== undefined) limitItems(method.input, bytes, maxItems);
-    return decodeRequest(method.input, bytes);
+    const request = decodeRequest(method.input, bytes);
+    const [unknown] = isStrict ? listUnknownFields(method.input, request, "request") : [];
+    if (unknown === undefined) return request;
+    throw new CodedError(
+      "invalidArgument",
+      `Cannot call ${method.name}: the ${unknown.parent} ${describeUnknownField(unknown)}`,
+    );
   };
   const encode = (reply: unknown): Uint8Array => encodeMessage(method.output, reply);
   switch (method.methodKind) {

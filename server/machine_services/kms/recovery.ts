@@ -9,7 +9,7 @@ import { peekResource } from "../../../lib/cosi/typed.ts";
 import { DiskEncryptionService } from "../../../proto/gen/batuta/disk_encryption_pb.ts";
 import { formatRecoveryKey } from "../../../resources/encryption/sealed_key.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
+import { implementStrictService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import { usesKms } from "./dependents.ts";
 import { deletedClusterOf, findClusterKey, keyIdOf } from "./keys.ts";
@@ -18,7 +18,7 @@ import { deletedClusterOf, findClusterKey, keyIdOf } from "./keys.ts";
 export function createRecoveryKeyService(
   { state, authorizer }: { readonly state: StateCore; readonly authorizer: Authorizer },
 ): Service {
-  return implementService(DiskEncryptionService, {
+  return implementStrictService(DiskEncryptionService, {
     getRecoveryKey({ cluster }, call) {
       const principal = authorizer.principalOf(call);
       authorizer.require(principal, "Admin");

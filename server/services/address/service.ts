@@ -4,7 +4,7 @@
 
 import type { StateView } from "../../../lib/cosi/typed.ts";
 import { AddressService } from "../../../proto/gen/batuta/address_pb.ts";
-import { implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
+import { implementStrictService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { FormerUrls } from "../../api/former_urls.ts";
 import { findMachineUses, type JoinUrls, servedJoinUrls } from "./machine_uses.ts";
@@ -19,7 +19,7 @@ export function createAddressService(
     readonly url: string;
   },
 ): Service {
-  return implementService(AddressService, {
+  return implementStrictService(AddressService, {
     async listUses(_, call) {
       authorizer.require(authorizer.principalOf(call), "Admin");
       const clients = formerUrls.clients().map((

@@ -5,7 +5,7 @@
 import { DISTRIBUTIONS } from "../../../lib/lang/distribution.ts";
 import { BundleService } from "../../../proto/gen/batuta/bundle_pb.ts";
 import type { BundleStore } from "../../../adapters/registry/store.ts";
-import { implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
+import { implementStrictService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { Config } from "../../config/parse_config.ts";
 
 const OVERRIDES = [
@@ -51,7 +51,7 @@ export function createBundleService(
   { config, bundles }: { readonly config: Config; readonly bundles?: BundleStore },
   [joinUrl = ""]: readonly string[],
 ): Service {
-  return implementService(BundleService, {
+  return implementStrictService(BundleService, {
     list: async () => ({
       enabled: config.registry.enabled,
       offline: config.registry.offline,

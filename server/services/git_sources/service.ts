@@ -30,7 +30,11 @@ import {
 } from "../../../resources/git_sources/git_source.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
-import { type CallContext, implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
+import {
+  type CallContext,
+  implementStrictService,
+  type Service,
+} from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import {
   nextSecretSpec,
@@ -166,7 +170,7 @@ export function createGitSourceService(options: GitSourceServiceOptions): Servic
     requests.sources.get(name)?.running.abort(new CodedError("conflict", "The source changed"));
     requests.wake?.(name);
   };
-  return implementService(GitSourceService, {
+  return implementStrictService(GitSourceService, {
     async add(request, call) {
       const { name } = request;
       await checkKeys(request);

@@ -12,7 +12,7 @@ import {
 import { satisfies } from "../../../resources/auth/roles.ts";
 import { KubernetesToken } from "../../../resources/kubernetes/session.ts";
 import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
-import { implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
+import { implementStrictService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import { requireGroups } from "../../proxy/kubernetes/admission.ts";
 
@@ -51,7 +51,7 @@ export function createTokenService(authorizer: Authorizer, tokens: Tokens): Serv
     );
     return new Map(managed.map(({ metadata, spec }) => [metadata.id, spec]));
   };
-  return implementService(KubernetesTokenService, {
+  return implementStrictService(KubernetesTokenService, {
     list: ({ cluster }, call) => {
       const found = [...managedBy(call)].filter(([, spec]) =>
         cluster === "" || spec.cluster === cluster

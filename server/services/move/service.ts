@@ -31,7 +31,7 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { SiderolinkAPIConfig } from "../../../resources/link/join_config.ts";
 import { SiteRevision } from "../../../resources/site/site.ts";
 import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
-import { implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
+import { implementStrictService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import { bundleToYaml } from "../../../talos/config/secrets/bundle.ts";
 import { admitExport, type ExportOptions } from "../export/service.ts";
 import { taintCluster } from "../management/break_glass.ts";
@@ -166,7 +166,7 @@ function admitSwitch(
 /** Creates `batuta.ClusterMoveService`. */
 export function createMoveService(options: MoveOptions): Service {
   const inTurn = createKeyedLock();
-  return implementService(ClusterMoveService, {
+  return implementStrictService(ClusterMoveService, {
     send: (request, call) => inTurn(request.cluster, () => send(options, request, call)),
     receive: (request, call) =>
       inTurn(request.cluster?.name ?? "", () => receive(options, request, call)),

@@ -48,7 +48,11 @@ import {
   targetOf,
   urlOf,
 } from "../../../resources/notifications/settings.ts";
-import { type CallContext, implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
+import {
+  type CallContext,
+  implementStrictService,
+  type Service,
+} from "../../../lib/rpc/grpc/service.ts";
 import { untilFound } from "../../api/following.ts";
 import { putCredential, removeGeneratedCredentials } from "../../changes/credentials.ts";
 import { getNamed, removeNamed } from "../../changes/named.ts";
@@ -73,7 +77,7 @@ export function createNotificationService(options: NotificationServiceOptions): 
   const lock = createKeyedLock();
   const list = async ({ problems }: { problems: boolean }) =>
     listNotifications(state, clock.nowMs(), problems ? await scan(Infinity) : undefined);
-  return implementService(NotificationService, {
+  return implementStrictService(NotificationService, {
     add: (given, caller) => lock(given.name, () => addTarget({ ...options, caller }, given)),
     list,
     async *watch(given, { signal }) {

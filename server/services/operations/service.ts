@@ -22,7 +22,11 @@ import { satisfies } from "../../../resources/auth/roles.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { type CallContext, implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
+import {
+  type CallContext,
+  implementStrictService,
+  type Service,
+} from "../../../lib/rpc/grpc/service.ts";
 import type { ManagementHandlers } from "../../api/management.ts";
 import { findNodes } from "../../proxy/talos/nodes.ts";
 import { type Operation, type OperationParts, refusal, withFingerprint } from "./operation.ts";
@@ -113,7 +117,7 @@ export function createOperationService(parts: OperationParts): Service {
         (operation) => work(operation, request),
       );
   const healthGate = createStabilityCheck(parts);
-  return implementService(MachineOperationService, {
+  return implementStrictService(MachineOperationService, {
     checkHealth: ({ machine, tolerated, baseline }, call) => {
       const request = { machine: readId("machine", machine), dryRun: true };
       return checkHealth(begin(parts, call, "check", request), healthGate, tolerated, baseline);

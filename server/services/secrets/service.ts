@@ -20,7 +20,7 @@ import {
 import { originOf } from "../../../resources/config/credentials.ts";
 import { describeRisk, unacknowledgedOf } from "../../../resources/risk/risk.ts";
 import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
-import { implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
+import { implementStrictService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { ChangeSets } from "../../changes/change_sets.ts";
 import { usersOfCredential } from "../../changes/credentials.ts";
@@ -54,7 +54,7 @@ export function createSecretService(options: SecretServiceOptions): Service {
     checkNames(named);
     return secretId(named.cluster, named.name);
   };
-  return implementService(SecretService, {
+  return implementStrictService(SecretService, {
     async set(request, call) {
       const id = admit(call, request);
       await retryOnConflict(async () => {

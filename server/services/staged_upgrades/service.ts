@@ -52,7 +52,11 @@ import {
   writesByCluster,
 } from "../../../controllers/fleet/staged_upgrades/writes.ts";
 import { phaseWordOf } from "../../../resources/staged_upgrades/summary.ts";
-import { type CallContext, implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
+import {
+  type CallContext,
+  implementStrictService,
+  type Service,
+} from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import { createContentChecks } from "../../api/content_checks.ts";
 import { changesOf, untilFound } from "../../api/following.ts";
@@ -84,7 +88,7 @@ export function createStagedUpgradeService(options: StagedUpgradeServiceOptions)
   const list = ({ name }: { name: string }, call: CallContext) => ({
     upgrades: name === "" ? listReadable({ ...options, call }) : [get({ ...options, call }, name)],
   });
-  return implementService(StagedUpgradeService, {
+  return implementStrictService(StagedUpgradeService, {
     create: (given, call) => start({ ...options, call }, given, lock),
     list,
     async *watch(given, call) {

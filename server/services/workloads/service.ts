@@ -10,7 +10,11 @@ import {
   type ListPodsRequest,
   WorkloadService,
 } from "../../../proto/gen/batuta/workloads_pb.ts";
-import { type CallContext, implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
+import {
+  type CallContext,
+  implementStrictService,
+  type Service,
+} from "../../../lib/rpc/grpc/service.ts";
 import {
   type CallerReadOptions,
   readAsCaller,
@@ -99,7 +103,7 @@ export function createWorkloadService(options: CallerReadOptions): Service {
     const leave = enter(call);
     return readAsCaller(options, call, request).finally(leave);
   };
-  return implementService(WorkloadService, {
+  return implementStrictService(WorkloadService, {
     async listPods(request, call) {
       const target = pageTarget("pods", request, { "spec.nodeName": nameOf("node", request.node) });
       const table = await read(call, { cluster: request.cluster, target, accept: TABLE });

@@ -41,6 +41,7 @@ import { checkOtherSoftware } from "./survey_check.ts";
 import { checkOrphans } from "./orphan_check.ts";
 import { OrphanedAccess } from "../../../resources/auth/orphaned_access.ts";
 import { checkSelectors } from "./selector_check.ts";
+import { checkIgnoredResources } from "./ignored_check.ts";
 
 /** The checks of the server, each with the type that the caller must be able to read. */
 const SERVER_CHECKS = [
@@ -72,6 +73,7 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
     ...checkExpiries(facts),
     ...checkTalosSupport(facts),
     ...await checkIgnoredKeys(facts),
+    ...await checkIgnoredResources(facts),
     ...checkSelectors(state),
   );
   const judgeVersions = createVersionCheck(listResources(state, OfferedTalosVersion));

@@ -5,7 +5,7 @@ import { CodedError } from "../../../lib/base/errors.ts";
 import { createState } from "../../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
 import { fakeResource } from "../../../lib/cosi/testing.ts";
-import { putResource } from "../../../lib/cosi/typed.ts";
+import { newMetadata, putResource } from "../../../lib/cosi/typed.ts";
 import { EtcdBackupStatusSpec_Status as BackupStatus } from "../../../proto/gen/omni/specs_pb.ts";
 import { EtcdBackupStoreStatus, STORE_STATUS_ID } from "../../../resources/backup/backup_store.ts";
 import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
@@ -18,7 +18,7 @@ import {
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { JoinToken } from "../../../resources/link/join_token.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { ANNOTATION_INACTIVE, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
@@ -29,6 +29,7 @@ import { createVersionCheck, upgradeCommands } from "./version_check.ts";
 import { ClusterSurvey } from "../../../resources/risk/cluster_survey.ts";
 import { HealthCheckStatus_Result as CheckResult } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { ClusterHealthCheckStatus } from "../../../resources/kubernetes/health_check_status.ts";
+import { IdentityLabelRule } from "../../../resources/auth/label_rule.ts";
 
 const DAY_MS = 86_400_000;
 const labels = { [LABEL_CLUSTER]: "prod" };
@@ -49,6 +50,7 @@ async function setUp() {
       ...facts,
       findMachine: () => undefined,
       expiries: () => [],
+      kinds: state.kinds(),
       readsAll: () => true,
       listerOf: () => Promise.resolve(() => Promise.resolve([])),
       ...more,
@@ -261,4 +263,24 @@ Deno.test("diagnose() reports a failing backup location without the backups that
   await putResource(state, EtcdBackupStoreStatus, { id: STORE_STATUS_ID, spec: store });
   deepStrictEqual(await codes(), ["BackupLocationUnavailable"]);
   deepStrictEqual(await codes({ readsAll: () => false }), ["EtcdBackupFailed"]);
+});
+
+Deno.test("diagnose() names resources and fields that are stored without effect", async () => {
+  const { state, find } = await setUp();
+  await putResource(state, Cluster, { id: "prod", spec: { features: { kubernetes: 2 } } });
+  await putResource(state, IdentityLabelRule, {
+    id: "ops",
+    annotations: { [ANNOTATION_INACTIVE]: "" },
+    spec: {},
+  });
+  const type = "RotateEtcdCAs.omni.sidero.dev";
+  for (const namespace of ["default", "infra-provider:x"]) {
+    const metadata = newMetadata({ namespace, type }, "prod");
+    await state.create({ metadata, protoSpec: new Uint8Array(), yamlSpec: "" });
+  }
+  deepStrictEqual((await find("ResourceIgnored")).map(({ message }) => message.split(" ")[0]), [
+    `${type}/prod`,
+    "Cluster/prod:",
+    "IdentityLabelRule/ops",
+  ]);
 });

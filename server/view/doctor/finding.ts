@@ -7,7 +7,7 @@ import type { ListObjects } from "../../../adapters/kubernetes/collections.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import type { Expiry } from "../../../controllers/fleet/alerts/server.ts";
-import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import type { Kind, ResourceType } from "../../../lib/cosi/resource.ts";
 import type { StateView } from "../../../lib/cosi/typed.ts";
 import {
   type Diagnosis_Finding,
@@ -34,6 +34,8 @@ export interface DoctorSource {
 export interface DoctorFacts extends DoctorSource {
   /** Has only what the caller may read. */
   readonly state: StateView;
+  /** All kinds that have resources, also those of unknown types. */
+  readonly kinds: readonly Kind[];
   /** The open problems that the caller may read. */
   readonly problems: readonly OpenProblem[];
   readonly findMachine: FindMachine;
