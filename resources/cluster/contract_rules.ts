@@ -32,7 +32,7 @@ function isTooNew(contract: string, talosVersion: string, { find }: RuleContext)
 }
 
 /** Why a cluster cannot get a contract, worded to follow the name of the field. */
-function findObstacle(
+function findBlocker(
   { metadata, spec }: Resource<typeof Cluster>,
   wanted: string,
   context: RuleContext,
@@ -63,13 +63,13 @@ export const checkContract: Rule<typeof ClusterSpecSchema> = (change, refuse, co
   const requested = contractIn(context.find(ClusterConfigVersionContract, metadata.id));
   const request = `ClusterConfigVersionContract "${metadata.id}"`;
   if (annotated !== undefined && annotated !== settingsOf(stored?.metadata).contract) {
-    const obstacle = (requested ?? annotated) === annotated
-      ? findObstacle(change, annotated, context)
+    const blocker = (requested ?? annotated) === annotated
+      ? findBlocker(change, annotated, context)
       : `must not differ from the ${request}, which has ${requested}; change or delete that instead`;
-    if (obstacle !== undefined) refuse(ANNOTATION, obstacle, annotated);
+    if (blocker !== undefined) refuse(ANNOTATION, blocker, annotated);
   } else if (stored === undefined && requested !== undefined) {
-    const obstacle = findObstacle(change, requested, context);
-    if (obstacle !== undefined) refuse(`the ${request}`, obstacle, requested);
+    const blocker = findBlocker(change, requested, context);
+    if (blocker !== undefined) refuse(`the ${request}`, blocker, requested);
   } else if (stored?.spec.talosVersion !== spec.talosVersion) {
     const pinned = context.find(ClusterConfigVersion, metadata.id)?.spec;
     const present = requested ?? annotated ?? (pinned?.initialVersion ? pinned.version : "");
@@ -100,11 +100,11 @@ const checkRequest: RequestRule = (change, refuse, context) => {
   }
   const annotated = settingsOf(cluster.metadata).contract ?? wanted;
   const removal = sh`batuta ctl cluster set ${id} --contract default`;
-  const obstacle = annotated === wanted ? findObstacle(cluster, wanted, context) : (
+  const blocker = annotated === wanted ? findBlocker(cluster, wanted, context) : (
     `must not differ from the cluster's annotation ${SETTINGS.contract.key}, which has ` +
     `${annotated}; remove that with "${removal}", and from the cluster's template`
   );
-  if (obstacle !== undefined) refuse("spec.version", obstacle, wanted);
+  if (blocker !== undefined) refuse("spec.version", blocker, wanted);
 };
 
 /** Rules of a ClusterConfigVersionContract. */

@@ -46,31 +46,7 @@ import type { MachineId } from "../../lib/base/ids.ts";
 import type { Reason } from "../../lib/base/reason.ts";
 import { type Claimant, describeClaim } from "../../resources/link/identity.ts";
 import { JoinReason } from "../../resources/reasons/join.ts";
-
-interface TokenLabels {
-  /** The labels that a new machine gets from its token. */
-  readonly labels?: Readonly<Record<string, string>>;
-}
-
-/** The result of validating the presented join token. */
-export type TokenVerdict =
-  | TokenLabels & { readonly kind: "plain" }
-  | TokenLabels & {
-    readonly kind: "provider";
-    readonly providerId: string;
-    readonly requestId: string;
-  }
-  | {
-    readonly kind: "invalid";
-    readonly reason: string;
-    /**
-     * The server issued the token, but it is revoked, expired, deleted, used up or for other
-     * machines.
-     */
-    readonly hasEnded?: boolean;
-    /** The machine presented no join token, as one does that boots an installed image. */
-    readonly isMissing?: boolean;
-  };
+import type { TokenVerdict } from "./token_verdict.ts";
 
 /** The facts about the machine that is registered with this UUID. */
 export interface RegisteredMachine {

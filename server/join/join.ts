@@ -27,8 +27,8 @@ import {
   type AdmissionVerdict,
   decideAdmission,
   type RefusalReason,
-  type TokenVerdict,
 } from "./admission.ts";
+import type { TokenVerdict } from "./token_verdict.ts";
 import type { LinkMonitor } from "./link_monitor.ts";
 import { type LinkRecord, writeLink } from "./link_record.ts";
 import type { Quarantine, QuarantinedBoot } from "./quarantine.ts";

@@ -2,122 +2,33 @@
 
 import { deepStrictEqual, match, notStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { LoadLevel } from "../../lib/base/overload.ts";
-import { systemClock } from "../../lib/base/clock.ts";
 import { CodedError, codeOf } from "../../lib/base/errors.ts";
 import type { MachineId } from "../../lib/base/ids.ts";
-import { silentLogger } from "../../lib/base/log.ts";
 import { Secret } from "../../lib/base/redact.ts";
 import { refOf } from "../../lib/cosi/resource.ts";
-import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
+import { type StateCore } from "../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
-import { secureRandom } from "../../link/addresses.ts";
-import type { JoinPort, JoinRequest } from "../../link/provision/provision.ts";
+import type { JoinRequest } from "../../link/provision/provision.ts";
 import { NethelpersLinkType } from "../../proto/gen/talos/resource/enums_pb.ts";
 import {
   ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN,
-  ANNOTATION_MAX_USES,
   ANNOTATION_RECLAIMED_WITHOUT_NODE_TOKEN,
   LABEL_CACHED_MACHINE,
 } from "../../resources/labels.ts";
-import { JoinToken, JoinTokenUsage } from "../../resources/link/join_token.ts";
 import { Link, LinkStatus, NodeUniqueToken } from "../../resources/link/link.ts";
 import { JoinRefusal, MachineReadmission } from "../../resources/link/admission.ts";
 import { TalosLinkStatus } from "../../resources/talos_cache/network.ts";
 import { TalosSystemDisk } from "../../resources/talos_cache/hardware.ts";
-import type { Address } from "./address.ts";
-import { createJoinPort } from "./join.ts";
-import type { InspectionResult } from "./quarantine.ts";
-import { createJoinRefusals } from "./refusals.ts";
 import {
   createResource,
   decoded,
   peekResource,
   putResource,
-  removeResource,
   replaceResource,
 } from "../../lib/cosi/typed.ts";
-import { MachineLabel } from "../../resources/machine/machine.ts";
-import { SiderolinkAPIConfig } from "../../resources/link/join_config.ts";
-import { joinConfigOf } from "../services/management/join_tokens.ts";
+import { type Fixture, ID, join, requestOf, startFixture } from "./testing_join.ts";
 
-const ID = "1d4f0c6e-0000-4000-8000-000000000001" as MachineId;
 const TOKEN = JSON.stringify({ Fingerprint: "f", Token: "node-token" });
-
-interface Fixture extends AsyncDisposable {
-  readonly state: StateCore;
-  readonly port: JoinPort;
-  readonly counted: string[];
-  silentMs: number;
-  /** Whether the registered machine responds to probes. */
-  isAlive: boolean;
-  /** Ends the inspection of an unverified machine. */
-  readonly show: (publicKey: string, seen: InspectionResult) => void;
-  readonly dismissed: string[];
-  readonly audited: unknown[];
-}
-
-async function startFixture(store = openMemoryStore(), load = new LoadLevel()): Promise<Fixture> {
-  const state = await openState({ store });
-  await putResource(state, JoinToken, { id: "join", spec: {} });
-  const counted: string[] = [];
-  const visits = new Map<
-    string,
-    { address: Address; seen?: InspectionResult; onSeen: () => void }
-  >();
-  const fixture: Fixture = {
-    state,
-    counted,
-    silentMs: 0,
-    isAlive: true,
-    dismissed: [],
-    audited: [],
-    show: (publicKey, seen) => {
-      const visit = visits.get(publicKey);
-      if (visit === undefined) throw new Error(`Nobody looks at ${publicKey}`);
-      visit.seen = seen;
-      visit.onSeen();
-    },
-    port: createJoinPort({
-      state,
-      monitor: {
-        expect: () => {},
-        silentMs: () => fixture.silentMs,
-        run: () => Promise.resolve(),
-      },
-      rules: { reclaimAfterMs: 600_000, strict: false },
-      serverPublicKey: "server-key",
-      serverEndpoints: ["192.0.2.1:50180"],
-      metrics: {
-        countAdmission: (verdict) => counted.push(verdict),
-        countRefusal: (reason) => counted.push(reason),
-        countPersistenceMark: () => counted.push("mark"),
-      },
-      refusals: createJoinRefusals(state, systemClock),
-      audit: (address, { type, details }) => fixture.audited.push([address, type, details]),
-      answers: () => Promise.resolve(fixture.isAlive),
-      quarantine: {
-        visit: ({ publicKey, newAddress, onSeen }) => {
-          const visit = visits.get(publicKey) ?? { address: newAddress(), onSeen };
-          visits.set(publicKey, visit);
-          return Promise.resolve({ address: visit.address, seen: visit.seen });
-        },
-        find: (publicKey) => visits.get(publicKey)?.address,
-        endpointOf: (publicKey) => Promise.resolve(visits.has(publicKey) ? "198.51.100.7:5" : ""),
-        rename: () => Promise.resolve(),
-        hasEndpoint: () => false,
-        machineAt: () => undefined,
-        release: (publicKey) => void visits.delete(publicKey),
-        dismiss: (publicKey) => Promise.resolve(void fixture.dismissed.push(publicKey)),
-      },
-      load,
-      clock: systemClock,
-      random: secureRandom,
-      log: silentLogger,
-    }),
-    [Symbol.asyncDispose]: () => state.close(),
-  };
-  return fixture;
-}
 
 const CARD = "525400000001";
 const STRANGE_CARD = "525400000009";
@@ -154,25 +65,6 @@ async function refused({ state }: Fixture): Promise<string> {
     }
   }
   throw new Error("Nobody was refused");
-}
-
-/** Joins, with a controller that programs the peer at once. */
-async function join(fixture: Fixture, publicKey: string, more: Partial<JoinRequest> = {}) {
-  const { signal } = new AbortController();
-  await putResource(fixture.state, LinkStatus, { id: ID, spec: { nodePublicKey: publicKey } });
-  return await fixture.port.join({ ...requestOf(publicKey), ...more }, { signal });
-}
-
-function requestOf(publicKey: string): JoinRequest {
-  return {
-    machineId: ID,
-    publicKey,
-    joinToken: new Secret("join"),
-    nodeToken: new Secret(""),
-    talosVersion: "v1.12.0",
-    overGrpc: false,
-    remoteAddress: "198.51.100.7",
-  };
 }
 
 Deno.test("a machine keeps its address over joins and boots", async () => {
@@ -399,41 +291,4 @@ Deno.test("a server that is behind postpones new machines, but admits those that
   load.add("keepingUp", 100);
   await join(fixture, "new", { machineId });
   strictEqual(fixture.state.snapshot(Link).length, 2);
-});
-
-/** The token in the join configuration that clients get for these labels. */
-async function labeledToken(state: StateCore, machineLabels: Record<string, string>) {
-  const spec = { machineApiAdvertisedUrl: "https://a.example.org", eventsPort: 1, logsPort: 2 };
-  await putResource(state, SiderolinkAPIConfig, { id: "a", spec });
-  const request = { joinToken: "join", useGrpcTunnel: false, machineLabels };
-  const [argument = ""] = joinConfigOf(state, request, 0).kernelArgs;
-  return new Secret(new URL(argument.replace(/^[^=]*=/, "")).searchParams.get("jointoken") ?? "");
-}
-
-Deno.test("a new machine gets the labels of its token once, within the token's limits", async () => {
-  await using fixture = await startFixture();
-  const { state } = fixture;
-  const annotations = { [ANNOTATION_MAX_USES]: "1" };
-  await putResource(state, JoinToken, { id: "join", annotations, spec: {} });
-  const joinToken = await labeledToken(state, { rack: "a" });
-  await join(fixture, "boot-1", { joinToken });
-  deepStrictEqual(peekResource(state, MachineLabel, ID)?.metadata.labels, { rack: "a" });
-  strictEqual(peekResource(state, JoinTokenUsage, ID)?.spec.tokenId, "join");
-  const machineId = ID.replace(/1$/, "2") as MachineId;
-  await rejects(join(fixture, "other", { machineId, joinToken }), /used up/);
-  await removeResource(state, MachineLabel, ID);
-  fixture.isAlive = false;
-  await join(fixture, "boot-2", { joinToken });
-  strictEqual(peekResource(state, MachineLabel, ID), undefined);
-});
-
-Deno.test("a token's labels do not replace a user's, and must be usable", async () => {
-  await using fixture = await startFixture();
-  const { state } = fixture;
-  await putResource(state, MachineLabel, { id: ID, labels: { rack: "b" }, spec: {} });
-  await join(fixture, "boot-1", { joinToken: await labeledToken(state, { rack: "a" }) });
-  deepStrictEqual(peekResource(state, MachineLabel, ID)?.metadata.labels, { rack: "b" });
-  await rejects(labeledToken(state, { "omni.sidero.dev/cluster": "a" }), /reserved/);
-  await rejects(labeledToken(state, { rack: "a,b" }), /"rack" must not contain/);
-  await rejects(labeledToken(state, { rack: "a".repeat(700) }), /fewer or shorter labels/);
 });

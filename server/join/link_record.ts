@@ -26,7 +26,8 @@ import { Link } from "../../resources/link/link.ts";
 import { MachineReadmission } from "../../resources/link/admission.ts";
 import { MachineLabel, MachineStatusSnapshot } from "../../resources/machine/machine.ts";
 import type { Address } from "./address.ts";
-import type { Admission, TokenVerdict } from "./admission.ts";
+import type { Admission } from "./admission.ts";
+import type { TokenVerdict } from "./token_verdict.ts";
 import { type IdentifiedRequest, identify } from "./identity.ts";
 import { boundLabels } from "./provided.ts";
 

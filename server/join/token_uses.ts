@@ -16,7 +16,7 @@ import { LABEL_JOIN_TOKEN } from "../../resources/labels.ts";
 import { JoinToken, JoinTokenUsage, JoinTokenUse } from "../../resources/link/join_token.ts";
 import { Link } from "../../resources/link/link.ts";
 import { limitsOf, tokenFingerprint } from "../../resources/link/join_token_terms.ts";
-import type { TokenVerdict } from "./admission.ts";
+import type { TokenVerdict } from "./token_verdict.ts";
 import { defaultToken, ended, tokenIdOf, validateJoinToken } from "./tokens.ts";
 
 type Presented = Pick<JoinRequest, "machineId" | "joinToken"> & { readonly hardwareUuid?: string };

@@ -22,7 +22,7 @@ import {
   parseJoinToken,
   signerFingerprint,
 } from "../../talos/config/join_token.ts";
-import type { TokenVerdict } from "./admission.ts";
+import type { TokenVerdict } from "./token_verdict.ts";
 import { listResources, peekResource } from "../../lib/cosi/typed.ts";
 import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
 import { tokenLabelsProblem } from "../../resources/link/token_labels.ts";
@@ -64,7 +64,7 @@ export function tokenIdOf(state: StateCore, presented: Secret): string {
   return token.signer === "" ? token.secret : findSigner(state, token);
 }
 
-/** Any stranger can present a token, which must not cost a hash of every stored one. */
+/** An unauthenticated client can present a token, which must not cost a hash of every stored one. */
 const fingerprints = new WeakMap<RawResource, string>();
 
 /** The stored or deleted join token that has signed a token; empty if there is none. */
