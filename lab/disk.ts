@@ -13,8 +13,10 @@ export interface Installation {
   readonly schematic: string;
   /** The text of the schematic. */
   readonly schematicText?: string;
-  /** The image's extra kernel arguments. Absent on disks that an earlier release stored. */
+  /** The boot entry's extra kernel arguments. Absent on disks that an earlier release stored. */
   readonly kernelArgs?: string;
+  /** Absent for GRUB. */
+  readonly hasSystemdBoot?: boolean;
   /** The system in the other boot entry. */
   readonly other?: Installation;
 }

@@ -4,14 +4,6 @@
 
 import { talosMinor } from "../lib/lang/version.ts";
 
-/**
- * From Talos 1.10 on, an installed machine boots with its image's kernel arguments and drops those
- * of the boot media. Earlier installers kept them.
- */
-export function bootsWithImageArgs(version: string): boolean {
-  return talosMinor(version) >= 10;
-}
-
 /** Talos 1.14 and later never reboots for a configuration, and is installed by a separate call. */
 export function isRecentTalos(version: string): boolean {
   return talosMinor(version) >= 14;

@@ -23,6 +23,7 @@ import { storedNamesOf } from "../images/stored_names.ts";
 import { checkReady } from "../boot/power.ts";
 import { publishSystemDisk } from "../resources/volumes.ts";
 import { eraseDisk } from "../resources/disk_contents.ts";
+import { bootEntryOf } from "../boot/command_line.ts";
 
 /** Exit codes of the installer. A retry cannot fix invalid input. */
 const EXIT_INVALID_INPUT = 2;
@@ -75,7 +76,8 @@ export function lifecycleService(boot: Boot): Service {
           throw new CodedError("unknown", "mkfs.xfs: pwrite failed: Input/output error");
         }
         delete boot.core.disk.partitioned;
-        boot.core.disk.installation = { disk, image, ...installer };
+        const entry = bootEntryOf(boot, image, installer, "lifecycleInstall");
+        boot.core.disk.installation = { disk, image, ...installer, ...entry };
         // This call does not flush META: its keys stay in memory until the next MetaWrite.
         if (boot.config !== undefined) boot.core.disk.config = boot.config.text;
         publishSystemDisk(boot);
@@ -93,7 +95,7 @@ export function lifecycleService(boot: Boot): Service {
         if (boot.core.disk.installation === undefined) {
           throw new CodedError("unknown", "failed to detect bootloader: file does not exist");
         }
-        writeSystem(boot, image, await pullInstaller(boot, image));
+        writeSystem(boot, image, await pullInstaller(boot, image), "lifecycleUpgrade");
       });
     },
   });

@@ -24,8 +24,8 @@ import { createKubernetesRuntime, type KubernetesRuntime } from "../kubernetes/r
 import type { MachineConfig } from "../machine_config.ts";
 import type { MachineCore } from "../machine_core.ts";
 import { ResourceStore } from "../resources/resource_store.ts";
-import { bootsWithImageArgs } from "../versions.ts";
 import type { DiscoveredMember } from "../world.ts";
+import { withinKernelLimit } from "./command_line.ts";
 
 /** The machine stages, named as in Talos resources. */
 export type MachineStage =
@@ -204,9 +204,7 @@ function serverOf(kernelArgs: string): ServerAddresses {
 
 /** The kernel arguments of the installed image, or else of the boot media. */
 function kernelArgsOf({ disk: { installation }, kernelArgs }: MachineCore): string {
-  return installation !== undefined && bootsWithImageArgs(installation.version)
-    ? installation.kernelArgs ?? kernelArgs
-    : kernelArgs;
+  return withinKernelLimit(installation?.kernelArgs ?? kernelArgs);
 }
 
 /** Whether a machine has a complete configuration. */

@@ -8,13 +8,11 @@
  */
 
 import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
-import { valueAt } from "../../adapters/kubernetes/objects.ts";
 import { talosMinor } from "../../lib/lang/version.ts";
 import {
   type UpgradeRequest,
   UpgradeRequest_RebootMode,
 } from "../../proto/gen/talos/machine_pb.ts";
-import { MAIN_KIND } from "../../talos/config/schema/schema.ts";
 import { type Boot, inPhase } from "./boot.ts";
 import { validateForInstaller } from "./config_validation.ts";
 import type { Installation } from "../disk.ts";
@@ -22,9 +20,15 @@ import { ownEtcd } from "../etcd/member.ts";
 import { failsAt, type InstallerImage, pullInstaller } from "../images/installer_image.ts";
 import { checkReady, requestUpgradeReboot } from "./power.ts";
 import { META_UPGRADE, setMeta } from "./status.ts";
+import { bootEntryOf, type InstallerCaller } from "./command_line.ts";
 
 /** Installs an image into the inactive boot entry and makes that entry the default. */
-export function writeSystem(boot: Boot, image: string, installer: InstallerImage): void {
+export function writeSystem(
+  boot: Boot,
+  image: string,
+  installer: InstallerImage,
+  caller: InstallerCaller,
+): void {
   const { core } = boot;
   const { other: _, ...present } = installationOf(boot);
   const step = talosMinor(installer.version) - talosMinor(boot.version);
@@ -40,24 +44,11 @@ export function writeSystem(boot: Boot, image: string, installer: InstallerImage
     disk: present.disk,
     image,
     ...installer,
-    ...builtCommandLine(boot),
+    ...bootEntryOf(boot, image, installer, caller),
     other: present,
   };
   // Only the disk is updated: the running system does not reload META.
   core.disk.meta.set(META_UPGRADE, present.version);
-}
-
-/** The running arguments that the installer copies to a command line that it builds itself. */
-const PRESERVED = /^(?:siderolink\.api|talos\.events\.sink|talos\.logging\.kernel|net\.ifnames)=/;
-
-/** The machine boots with GRUB, which gets the image's command line only if it is configured to. */
-function builtCommandLine({ config, kernelArgs }: Boot): { readonly kernelArgs?: string } {
-  const main = config?.documents.find(({ kind }) => kind === MAIN_KIND)?.value;
-  const install = valueAt(main, "machine", "install");
-  if (install === undefined || valueAt(install, "grubUseUKICmdline") === true) return {};
-  const extra = valueAt(install, "extraKernelArgs");
-  const preserved = kernelArgs.split(" ").filter((arg) => PRESERVED.test(arg));
-  return { kernelArgs: [...Array.isArray(extra) ? extra : [], ...preserved].join(" ") };
 }
 
 function installationOf({ core: { disk } }: Boot): Installation {
@@ -97,7 +88,7 @@ export async function upgradeAndReboot(
   }
   requestUpgradeReboot(boot, rebootMode === UpgradeRequest_RebootMode.POWERCYCLE, async () => {
     await inPhase(boot, "upgrade", boot.core.pace.installMs);
-    writeSystem(boot, image, installer);
+    writeSystem(boot, image, installer, "sequence");
   });
 }
 

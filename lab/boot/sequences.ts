@@ -58,6 +58,7 @@ import { admits } from "../network/firewall.ts";
 import type { ClusterPeer, ClusterWorld } from "../world.ts";
 import { eraseDisk } from "../resources/disk_contents.ts";
 import { startExtensionServices } from "./extension_services.ts";
+import { bootEntryOf } from "./command_line.ts";
 
 /** Runs a background task. A failure is logged and does not stop the machine. */
 export type Spawn = (name: string, run: () => Promise<void>) => void;
@@ -147,7 +148,12 @@ async function install(boot: Boot): Promise<void> {
     await core.clock.sleep(core.pace.installMs, boot.signal);
     throw new CodedError("unknown", "mkfs.xfs: pwrite failed: Input/output error");
   }
-  core.disk.installation = { disk, image, ...installer };
+  core.disk.installation = {
+    disk,
+    image,
+    ...installer,
+    ...bootEntryOf(boot, image, installer, "sequence"),
+  };
   // The installation saves the in-memory META keys to disk.
   for (const [key, value] of boot.meta) core.disk.meta.set(key, value);
   // The installer creates a new partition table.

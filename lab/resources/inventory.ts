@@ -31,6 +31,8 @@ import { publishBareMetal } from "./bare_metal.ts";
 import { publishSystemDisk } from "./volumes.ts";
 import type { Boot } from "../boot/boot.ts";
 import { META_UNIQUE_TOKEN, META_UUID_OVERRIDE, publishMeta } from "../boot/status.ts";
+import { bootedWithUki } from "../boot/command_line.ts";
+import { talosMinor } from "../../lib/lang/version.ts";
 
 /** Memory modules are of at most this size. */
 const MODULE_MIB = 4096;
@@ -143,12 +145,15 @@ function publishSystem(boot: Boot): void {
     VersionSpecSchema,
     create(VersionSpecSchema, { version: boot.version, name }),
   );
-  resources.put(
-    "KernelCmdlines.runtime.talos.dev",
-    "cmdline",
-    KernelCmdlineSpecSchema,
-    create(KernelCmdlineSpecSchema, { cmdline: kernelCmdline(boot) }),
-  );
+  if (talosMinor(boot.version) >= 11) {
+    resources.put(
+      "KernelCmdlines.runtime.talos.dev",
+      "cmdline",
+      KernelCmdlineSpecSchema,
+      create(KernelCmdlineSpecSchema, { cmdline: kernelCmdline(boot) }),
+    );
+  }
+  boot.files.set("/proc/cmdline", `${kernelCmdline(boot)}\n`);
   resources.put(
     "PlatformMetadatas.talos.dev",
     "platformmetadata",
@@ -161,6 +166,7 @@ function publishSystem(boot: Boot): void {
     SecurityStateSpecSchema,
     create(SecurityStateSpecSchema, {
       seLinuxState: SeLinux.SE_LINUX_STATE_PERMISSIVE,
+      bootedWithUki: bootedWithUki(boot),
       // A signed image has its PCR key also when the firmware does not enforce Secure Boot.
       pcrSigningKeyFingerprint:
         (core.disk.installation?.image.includes("-secureboot") ?? core.hasSecureBootMedia)

@@ -197,6 +197,11 @@ const REDACTABLE = `
   UniqueMachineTokens VirtualMachineSpecs VolumeConfigs
 `.trim().split(/\s+/);
 
+/** The first minor version of the older types whose absence matters to the server. */
+const EARLIER_ADDITIONS: Readonly<Record<string, number>> = {
+  "KernelCmdlines.runtime.talos.dev": 11,
+};
+
 /** All types, by their name, with their sensitivity up to Talos 1.14. */
 export const MACHINE_KINDS: ReadonlyMap<string, MachineKind> = new Map(
   Object.entries(TYPES).flatMap(([namespace, words]) =>
@@ -207,7 +212,7 @@ export const MACHINE_KINDS: ReadonlyMap<string, MachineKind> = new Map(
         namespace,
         type,
         sensitive: marks.includes("!"),
-        since: marks.includes("++") ? 15 : marks.includes("+") ? 14 : 0,
+        since: marks.includes("++") ? 15 : marks.includes("+") ? 14 : EARLIER_ADDITIONS[type] ?? 0,
       }];
     })
   ),
