@@ -39,6 +39,14 @@ export const DoctorReason = defineReasons({
     "The cluster has no etcd backup from the last two intervals, or two days without a schedule.",
     run("Take a backup now.", "batuta ctl backup create <cluster>"),
   ),
+  JoinCaMissing: finding(
+    "A machine boots without the built-in join CA. It works, but could not join again after a wipe, so its removal waits.",
+    {
+      description:
+        "Upgrade Talos to any later release, which adds the CA. A custom installer for systemd-boot must have the CA itself.",
+      command: "batuta ctl cluster upgrade <cluster> --talos VERSION",
+    },
+  ),
   NotificationTargetMissing: finding(
     "The server sends no notifications of outages, failed backups or expiring certificates.",
     {

@@ -5,6 +5,7 @@
 import { defineReasons } from "../../lib/base/reason.ts";
 import { Fitted } from "./fitted_remedies.ts";
 import { FIX_REFUSAL, otherwise, RELAX_BUDGET } from "./advice.ts";
+import { sh } from "../../lib/base/shell.ts";
 
 /** Reasons of drains and removals. */
 export const RemovalReason = defineReasons({
@@ -60,6 +61,22 @@ export const RemovalReason = defineReasons({
     message: (detail: string) => detail,
     description: "A machine that the removal needs is unreachable.",
     remedies: [Fitted.powerOn, Fitted.releaseLeaving, otherwise("Do what the message says.")],
+  },
+  MachineCannotRejoin: {
+    severity: "actionRequired",
+    message: (machine: string) =>
+      "the machine's kernel arguments lack the server's join CA, so it could not join again after " +
+      `its wipe; "${sh`batuta ctl machine release ${machine}`}" wipes it anyway, and it then needs boot media`,
+    description:
+      "The machine boots with a join URL that needs the built-in join CA, and has that " +
+      "CA only in the configuration that the wipe erases. A Talos upgrade adds it to the kernel arguments.",
+    remedies: [
+      {
+        ...Fitted.cancelRemovals,
+        description: "Cancel the removal, upgrade Talos, and remove the machine again.",
+      },
+      Fitted.releaseLeaving,
+    ],
   },
   ConfigReturnsAfterReset: {
     severity: "actionRequired",

@@ -195,6 +195,10 @@ export const RiskReason = defineReasons({
     "The machine boots with GRUB and a command line from its configuration, so a new image cannot change its join URL.",
     "On Talos 1.12 or later, set machine.install.grubUseUKICmdline: true in a patch.",
   ),
+  CommandLineTooLong: risk(
+    "The kernel arguments exceed the kernel's limit. The bootloader would drop the last ones, such as the join URL or the join CA.",
+    "Shorten the machine's KernelArgs or machine.install.extraKernelArgs.",
+  ),
   JoinUrlNotServed: risk(
     "The new image names a join URL that the server does not serve.",
     "Add the URL to formerMachineApiUrls, or update the images of the cluster.",

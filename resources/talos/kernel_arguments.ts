@@ -4,6 +4,22 @@
 
 import { isReservedKernelArgument } from "./upgrade_rules.ts";
 
+/**
+ * Bytes of all extra kernel arguments, with the join URL and the join CA. The kernel's limit is
+ * 2,048, of which Talos, an overlay and the bootloader need the rest.
+ *
+ * @limit Machines
+ */
+export const MAX_COMMAND_LINE = 1_700;
+
+/** Why the arguments are too long; `undefined` if they fit. Bootloaders drop the last ones silently. */
+export function describeExcessLength(args: readonly string[]): string | undefined {
+  const { length } = new TextEncoder().encode(args.join(" "));
+  if (length <= MAX_COMMAND_LINE) return undefined;
+  return `the kernel arguments would have ${length} bytes with those for joining the server, ` +
+    `and the kernel command line has room for ${MAX_COMMAND_LINE}`;
+}
+
 /** The name of an argument. That of `talos.environment` includes the variable. */
 export function argumentName(arg: string): string {
   return /^(?:talos\.environment=)?[^=]*/.exec(arg)?.[0] ?? "";

@@ -48,6 +48,12 @@ export const FIRST_MINOR_WITH = {
   unifiedInstaller: 10,
   /** The image factory serves its talosctl. */
   factoryTalosctl: 11,
+  /** It reads the kernel argument `talos.config.early`. */
+  earlyConfig: 11,
+  /** It has a resource with its kernel command line. */
+  cmdlineResource: 11,
+  /** Its installer can give GRUB the command line of the UKI. */
+  grubUkiCmdline: 12,
   /** It reads a configuration that is embedded in the image. */
   embeddedConfig: 12,
   /** It has `LifecycleService`, which installs and upgrades to a version of the caller's choice. */

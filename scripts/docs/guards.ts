@@ -28,6 +28,8 @@ const MEANINGS: Readonly<Record<Guard, string>> = {
   drain: "The drain has ended, and the node is still cordoned.",
   quorum: "The other etcd members answer, and are a majority. A defragmentation needs all members.",
   data: "Your health checks show that the data survives without the machines that are being wiped.",
+  rejoin:
+    "The machine can join again after its wipe: it boots with the join CA, if its join URL needs that. `machine release` skips this.",
   space: "The disk has room for twice the data of etcd.",
 };
 

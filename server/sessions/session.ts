@@ -6,9 +6,14 @@
  * @module
  */
 
-import type { readTalosVersion } from "../../talos/api.ts";
-import { type CachedKind, reflectMachine } from "../../talos/reflector.ts";
-import type { TalosSessions } from "../../talos/session.ts";
+import { create, toBinary } from "@bufbuild/protobuf";
+import { talosMinor } from "../../lib/lang/version.ts";
+import { FIRST_MINOR_WITH } from "../../resources/talos/minors.ts";
+import { TalosKernelCmdline } from "../../resources/talos_cache/runtime.ts";
+import { readCommandLine } from "../../talos/command_line.ts";
+import type { readTalosVersion, TalosVersionReply } from "../../talos/api.ts";
+import { type CachedKind, reflectMachine, type ReflectorEvent } from "../../talos/reflector.ts";
+import type { TalosSession, TalosSessions } from "../../talos/session.ts";
 import type { TalosTarget } from "../../talos/target.ts";
 import type { CachedCopies } from "./copies.ts";
 import { defaultWatchOf, isDropped } from "./kinds.ts";
@@ -88,7 +93,8 @@ export async function followSession(
       // No resource has the architecture. It stays empty if the Version call fails.
       const told = version.then(({ arch }) => arch, () => "");
       const dropped = unrequested.filter(isDropped).map((of) => ({ kind: "absent", of } as const));
-      await copies.apply(target.machineId, [...dropped, ...events], () => version, target.boot);
+      const all = [...dropped, ...events, ...await readOldCommandLine(session, version, signal)];
+      await copies.apply(target.machineId, all, () => version, target.boot);
       endReading?.();
       const architecture = await told;
       if (signal.aborted) return;
@@ -102,4 +108,21 @@ export async function followSession(
     unrequested = [];
     for (const { resolve } of listing.values()) resolve();
   }
+}
+
+/** Stands in for the resource that Talos lacks before 1.11. In maintenance mode, no file can be read. */
+async function readOldCommandLine(
+  session: TalosSession,
+  version: Promise<TalosVersionReply>,
+  signal: AbortSignal,
+): Promise<ReflectorEvent[]> {
+  if (!session.isAuthenticated()) return [];
+  const minor = await version.then(({ tag }) => talosMinor(tag), () => -1);
+  if (minor < 0 || minor >= FIRST_MINOR_WITH.cmdlineResource) return [];
+  const cmdline = await readCommandLine(session, signal);
+  if (cmdline === "") return [];
+  const { type, schema } = TalosKernelCmdline;
+  const protoSpec = toBinary(schema, create(schema, { cmdline }));
+  const resource = { namespace: "runtime", type, id: "cmdline", protoSpec, yamlSpec: "" };
+  return [{ kind: "put", resource }];
 }

@@ -4,7 +4,7 @@
 
 import { takesImageArguments } from "../../../controllers/config/image/running_image.ts";
 import { findImageRisks } from "../../../controllers/safety/risk/image.ts";
-import { installArgsOf } from "../../../controllers/safety/risk/image_change.ts";
+import { installArgsOf } from "../../../controllers/config/image/install_arguments.ts";
 import { splitArguments } from "../../../resources/talos/upgrade_rules.ts";
 import { installerOf } from "../../../talos/config/adoption/findings.ts";
 import { parseDocuments } from "../../../talos/config/documents.ts";

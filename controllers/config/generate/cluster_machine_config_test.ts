@@ -47,6 +47,8 @@ const NOTHING: ConfigFacts = {
   factory: undefined,
   current: undefined,
   status: undefined,
+  boot: undefined,
+  upgrade: undefined,
 };
 
 Deno.test("planClusterMachineConfig() waits for each missing input in order", () => {

@@ -10,6 +10,7 @@ import { parseContract, since } from "../../../talos/config/contract.ts";
 import { withServerSettings } from "../../../talos/config/generate/server_settings.ts";
 import { insertSecrets, type SecretValue } from "../../../talos/config/secret_values.ts";
 import { validateConfig } from "../../../talos/config/validate/validate.ts";
+import { withJoinCaArguments } from "../image/install_arguments.ts";
 
 const HIDDEN_REASON = "the value of a secret is not valid here";
 
@@ -17,6 +18,8 @@ const HIDDEN_REASON = "the value of a secret is not valid here";
 export interface ConfigReader {
   readonly talos: string;
   readonly platform: string;
+  /** The kernel arguments with the join CA, if its bootloader needs them from the configuration. */
+  readonly bootArgs: readonly string[];
 }
 
 function errorsOf(
@@ -42,12 +45,13 @@ export function completeConfig(
   reader: ConfigReader,
   kept?: string,
 ): { readonly text: string; readonly isOutdated: boolean } {
-  const fresh = secrets.size === 0 ? patched : insertSecrets(patched, secrets);
+  const filled = secrets.size === 0 ? patched : insertSecrets(patched, secrets);
+  const fresh = withJoinCaArguments(filled, reader.bootArgs);
   const text = kept === undefined ? fresh : withServerSettings(kept, fresh);
   const errors = errorsOf(text, reader);
   if (errors.length === 0) return { text, isOutdated: text !== fresh };
   // A message may quote any part of a value, so it is shown only if it also occurs without values.
-  const safe = fresh === patched ? errors : errorsOf(patched, reader);
+  const safe = filled === patched ? errors : errorsOf(patched, reader);
   const messages = new Set(safe.map(({ message }) => message));
   const advice = adviseOnConflicts(loadConfig(patched));
   const reasons = errors.map(({ path, message }) =>

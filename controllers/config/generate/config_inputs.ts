@@ -32,6 +32,8 @@ import { pinnedCredentials } from "../install/factory_credentials.ts";
 import { CLUSTER_SITE } from "../site_inputs.ts";
 import { APPLIED_CONFIG, CONTROL_PLANE_ADDRESSES } from "./worker_route.ts";
 import { EFFECTIVE_PATCHES } from "./held_patches.ts";
+import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { BOOT_JOIN_CA } from "../image/boot_join_ca.ts";
 
 const VERSION = parent(ClusterConfigVersion, LABEL_CLUSTER);
 
@@ -58,6 +60,8 @@ export const CONFIG_INPUTS = {
   settings: MACHINE_SETTINGS,
   current: one(ClusterMachineConfig),
   status: APPLIED_CONFIG,
+  boot: BOOT_JOIN_CA,
+  upgrade: narrowed(MachineUpgrade, (spec) => spec?.awaitsJoinCa === true),
 };
 
 /** The inputs of a configuration, in addition to the ClusterMachine. */

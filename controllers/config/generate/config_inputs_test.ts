@@ -105,6 +105,9 @@ function seriesOf(version: string): Record<keyof ConfigFacts | "machine", Member
     site: [[site("a.example"), site("b.example")]],
     // Its values arrive in the text of the patches.
     assignment: [],
+    // These reach a running machine only with another change, or before its upgrade.
+    boot: [],
+    upgrade: [],
     // These reach no setting.
     credentials: [],
     current: [],

@@ -66,6 +66,7 @@ import { findOffendingPatch } from "./offending_patch.ts";
 import { patchedDiskSelector, WITHOUT_DISK_SELECTOR } from "../install/patched_disk_selector.ts";
 import { isNewerThanSchema } from "../../../talos/config/schema/unknown_document.ts";
 import { heldOriginOf, heldWaitOf, planDependents } from "./held_plan.ts";
+import { bootArgumentsOf, checkCommandLine, withUpgradeArguments } from "./boot_arguments.ts";
 
 export { CONFIG_INPUTS, type ConfigFacts };
 
@@ -151,8 +152,13 @@ export function planClusterMachineConfig(
   const release = talosMinor(talosOfMachine(facts)) === talosMinor(talos)
     ? talosOfMachine(facts)
     : talos;
-  const complete = (texts: readonly string[], kept?: string) =>
-    completeConfig(generateWith(texts), values, { talos: release, platform }, kept);
+  const reader = { talos: release, platform, bootArgs: bootArgumentsOf(facts) };
+  const complete = (texts: readonly string[], kept?: string) => {
+    const upgraded = kept && withUpgradeArguments(kept, facts);
+    const completed = completeConfig(generateWith(texts), values, reader, upgraded);
+    if (kept === undefined) checkCommandLine(completed.text, facts);
+    return completed;
+  };
   return planWrite(machine, { ...facts, secrets, version, patches, route }, disk, complete);
 }
 

@@ -21,7 +21,8 @@ import type { completeConfig } from "./complete_config.ts";
 
 type Completed = ReturnType<typeof completeConfig>;
 
-function isRunning({ status }: ConfigFacts): boolean {
+/** Whether the server has given the machine a configuration. */
+export function isRunning({ status }: ConfigFacts): boolean {
   return Boolean(status?.spec.clusterMachineConfigSha256 || status?.spec.applyingSha256);
 }
 

@@ -90,6 +90,8 @@ export function generateAdopted(
     factory: undefined,
     current: undefined,
     status: undefined,
+    boot: undefined,
+    upgrade: undefined,
   }, { factoryHost: "factory.example", template: undefined });
   if (result.kind !== "write") throw new Error(JSON.stringify(result));
   if (result.spec.generationError) throw new Error(result.spec.generationError);

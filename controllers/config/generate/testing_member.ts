@@ -74,6 +74,8 @@ export function factsOf(inputs: MemberInputs): ConfigFacts {
     factory: undefined,
     current: undefined,
     status: undefined,
+    boot: undefined,
+    upgrade: undefined,
     settings: settingsOf(),
     secrets: fakeResource(ClusterSecret, "c", {
       data: new TextEncoder().encode(bundleToJson(BUNDLE)),

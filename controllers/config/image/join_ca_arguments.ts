@@ -23,7 +23,9 @@ import {
 /** The start of the argument whose configuration wins over all others. */
 export const INLINE = "talos.config.inline=";
 
-const EARLY = "talos.config.early=";
+/** The start of the argument whose configuration only wins over the embedded one. */
+export const EARLY = "talos.config.early=";
+
 const MAX_INLINE_BYTES = 1 << 20;
 
 /** The configuration in `talos.config.inline` or `talos.config.early`; empty if Talos cannot read it. */

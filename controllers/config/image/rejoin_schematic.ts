@@ -70,6 +70,12 @@ export function namesOtherServer(text: string, joinArgs: readonly string[]): boo
     embedsOtherServer(text, joinArgs);
 }
 
+/** Whether the server's kernel arguments have a join CA that a schematic lacks. */
+export function omitsJoinCa(text: string, joinArgs: readonly string[]): boolean {
+  const ca = joinArgs.map(joinCaOfArgument).find(Boolean) ?? "";
+  return (unlessInvalid(() => schematicWithJoinCa(text, ca)) ?? text) !== text;
+}
+
 function embedsOtherServer(text: string, joinArgs: readonly string[]): boolean {
   if (!text.includes("SideroLinkConfig")) return false;
   const documents = unlessInvalid(() => parseDocuments(embeddedConfigOf(text))) ?? [];

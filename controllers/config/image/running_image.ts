@@ -14,12 +14,14 @@ import { splitArguments } from "../../../resources/talos/upgrade_rules.ts";
 import { GENERATED_EXTENSIONS } from "../../../talos/config/schematic_text.ts";
 import { PRESENT_STATUS } from "../../machines/inventory/present_status.ts";
 import { systemDiskOf } from "../install/installation_plan.ts";
+import { FIRST_MINOR_WITH } from "../../../resources/talos/minors.ts";
 
 /** The image that a machine runs, from its disk or from boot media. */
 export interface RunningImage {
   /** Without a leading `v`. */
   readonly talos: string;
   readonly isInstalled: boolean;
+  readonly isInMaintenance?: boolean;
   readonly platform: string;
   readonly arch: string;
   /** The ID of its schematic; empty if it is not from an image factory. */
@@ -58,6 +60,7 @@ export const RUNNING_IMAGE = derived({
   return {
     talos: talosVersion.replace(/^v/, ""),
     isInstalled: Boolean(systemDiskOf(status)),
+    isInMaintenance: status.spec.maintenance,
     platform: platformMetadata?.platform ?? "",
     arch: status.metadata.labels[LABEL_ARCH] ?? "",
     schematic: schematic.fullId,
@@ -67,7 +70,8 @@ export const RUNNING_IMAGE = derived({
     extensions: schematic.extensions.filter((name) => !GENERATED_EXTENSIONS.includes(name)),
     cmdline: splitArguments([cmdline?.spec.cmdline ?? status.spec.kernelCmdline]),
     isSigned: isSigned || securityState?.secureBoot === true,
-    bootsUki: securityState?.bootedWithUki === true,
+    // Talos 1.9 boots a UKI only with Secure Boot, and does not report it.
+    bootsUki: isSigned || Boolean(securityState?.bootedWithUki || securityState?.secureBoot),
   };
 });
 
@@ -85,4 +89,10 @@ export function takesImageArguments(
   const setting = /^\s+grubUseUKICmdline: (true|false)\b/m.exec(config)?.[1];
   if (bootsUki || setting !== undefined) return bootsUki || setting === "true";
   return !/^\s+install:/m.test(config) && talosMinor(contract?.spec.version ?? "") >= 12;
+}
+
+/** The same for an upgrade in maintenance mode. An installer before Talos 1.12 cannot do that for GRUB. */
+export function takesArgumentsUnconfigured({ bootsUki }: RunningImage, version: string): boolean {
+  const minor = talosMinor(version);
+  return bootsUki || minor < 0 || minor >= FIRST_MINOR_WITH.grubUkiCmdline;
 }

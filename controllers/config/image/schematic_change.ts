@@ -25,6 +25,7 @@ import {
 import {
   differsOnlyInJoinToken,
   namesOtherServer,
+  omitsJoinCa,
   rejoinSchematic,
   withoutJoinToken,
 } from "./rejoin_schematic.ts";
@@ -212,7 +213,7 @@ async function ask(
   if (known !== undefined && isRunning(source)) return { id: running.id };
   if (known !== undefined && parts.extensions.every((name) => offered.includes(name))) {
     const isKept = withoutJoinToken(source) === source && !question.isImported &&
-      !namesOtherServer(source, joinArgs);
+      !namesOtherServer(source, joinArgs) && !omitsJoinCa(source, joinArgs);
     const rejoining = isKept ? undefined : rejoinSchematic(source, joinArgs);
     if (rejoining === undefined) return await unchanged();
     return { id: isRunning(rejoining) ? running.id : await upload(rejoining) };

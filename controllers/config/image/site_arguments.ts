@@ -14,13 +14,11 @@ import {
   argumentName,
   isInlineConfig,
   isProxyArgument,
+  MAX_COMMAND_LINE,
 } from "../../../resources/talos/kernel_arguments.ts";
 import { embeddedConfigOf, schematicParts } from "../../../talos/config/schematic_text.ts";
 import { argumentsWithJoinCa, INLINE, inlineArgument } from "./join_ca_arguments.ts";
 import { FIRST_MINOR_WITH } from "../../../resources/talos/minors.ts";
-
-/** The kernel's limit of 2,048 bytes, less the arguments of Talos and of the bootloader. */
-const MAX_ARGS_LENGTH = 1_700;
 
 /**
  * Adds the documents that a Talos minor version knows to a partial configuration.
@@ -57,7 +55,7 @@ export function withInline(args: string[], site: SiteSettings | undefined, ca = 
   const needed = argumentsWithJoinCa(args, ca);
   if (config === "" || args.some((arg) => arg.includes(INLINE))) return needed;
   const all = argumentsWithJoinCa([...args, inlineArgument(config)], ca);
-  return all.join(" ").length <= MAX_ARGS_LENGTH ? all : needed;
+  return all.join(" ").length <= MAX_COMMAND_LINE ? all : needed;
 }
 
 /**
@@ -75,7 +73,7 @@ export function siteArgumentsOf(
   const all = hasConfig ? withInline(args, site) : args;
   // The join CA is added later, and must still fit.
   const isTooLong = joinArgs.some(isInlineConfig) &&
-    [...joinArgs, ...all].join(" ").length > MAX_ARGS_LENGTH;
+    [...joinArgs, ...all].join(" ").length > MAX_COMMAND_LINE;
   return isTooLong ? args : all;
 }
 

@@ -77,6 +77,8 @@ import {
   RestoreCheck,
 } from "../../../resources/backup/restore_check.ts";
 import { isReleased } from "../../../resources/cluster/release.ts";
+import { RemovalReason } from "../../../resources/reasons/removal.ts";
+import { REJOIN_FAULT } from "./rejoin_guard.ts";
 
 /** Inputs that are read only for machines that are being removed. */
 export const REMOVAL_INPUTS = {
@@ -98,6 +100,7 @@ export const REMOVAL_INPUTS = {
   isObserved: OBSERVED,
   peers: OTHER_TARGETS,
   workers: WORKER_SOURCES,
+  rejoinFault: REJOIN_FAULT,
   ...KUBERNETES_TARGET_INPUTS,
 };
 
@@ -129,6 +132,8 @@ export interface RemovalFacts extends Moment {
   /** The check of the next destructive call: leaving etcd, or the reset. */
   readonly check: FinalCheck;
   readonly hasChecks?: boolean;
+  /** It may not return after its reset, and its provider does not need it to. */
+  readonly mayStayAway?: boolean;
   /** The machine has no budget slot yet. */
   readonly isQueued?: boolean;
   /** For a control plane that is about to leave etcd, while its removal can be canceled. */
@@ -180,7 +185,8 @@ export interface LeaveEtcd {
 /** Reads the inputs of a removal. */
 export async function gatherRemovalFacts(
   machine: Resource<typeof ClusterMachine>,
-  { current, boot, target }: {
+  { current, boot, target, isConnected }: {
+    readonly isConnected: boolean;
     readonly target: TalosTarget | undefined;
     readonly current: Resource<typeof ClusterMachineConfigStatus> | undefined;
     readonly boot: string;
@@ -190,12 +196,8 @@ export async function gatherRemovalFacts(
 ): Promise<RemovalFacts> {
   const { labels } = machine.metadata;
   const clusterId = labels[LABEL_CLUSTER] ?? "";
-  const { restoreCheck, forced, cluster, set, session, identity, hasChecks, request, isObserved } =
-    await readInputs(
-      REMOVAL_INPUTS,
-      machine,
-      reader,
-    );
+  const inputs = await readInputs(REMOVAL_INPUTS, machine, reader);
+  const { restoreCheck, forced, cluster, set, session, identity, hasChecks, request } = inputs;
   const setNode = forced && await reader.find(MachineSetNode, machine.metadata.id);
   const isForced = isReleased(forced, setNode, machine);
   const isClusterLeaving = cluster?.metadata.phase === "tearingDown" ||
@@ -216,13 +218,16 @@ export async function gatherRemovalFacts(
     node,
     ...membership,
   });
+  // A dead member must leave etcd all the same. Its wipe is checked when it is back.
+  const isLost = inputs.rejoinFault === "lost" && isConnected && !isForced;
+  const rejoin = isLost ? RemovalReason.MachineCannotRejoin(machine.metadata.id) : undefined;
   const isClusterDetached = cluster === undefined
     ? current?.spec.importCheck !== undefined
     : isDetaching(cluster.metadata);
   return {
     check: step > RemovalStep.RESET
       ? UNCHECKED
-      : await runFinalCheck(machine, intent, { ports, reader, signal }),
+      : await runFinalCheck(machine, { ...intent, rejoin }, { ports, reader, signal }),
     hasChecks,
     isQueued: (await reader.find(MachineDisruption, machine.metadata.id))?.spec.step ===
       DisruptionStep.QUEUED,
@@ -231,7 +236,8 @@ export async function gatherRemovalFacts(
         ? await findWorkersBehind(machine.metadata, reader, ports.clock.nowMs())
         : undefined,
     ...momentOf(ports.clock),
-    isObserved,
+    isObserved: inputs.isObserved,
+    mayStayAway: inputs.rejoinFault === "provided",
     isForced,
     isDetached: isClusterDetached || isUnlisted(restoreCheck?.spec, machine.metadata),
     mayBeConfigured: cluster !== undefined && current?.spec.importCheck === undefined &&

@@ -3,7 +3,7 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { createWorld, type World } from "../../rollout/disruption/testing_world.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
-import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
+import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { gatherRemovalFacts } from "./removal_facts.ts";
 import { fakeTarget } from "../../safety/etcd/testing.ts";
@@ -19,18 +19,23 @@ import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { memberOf } from "./leave_etcd.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ANNOTATION_MAY_DRAIN } from "../../../resources/labels.ts";
+import { ANNOTATION_MAY_DRAIN, LABEL_MACHINE_REQUEST_SET } from "../../../resources/labels.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { SiderolinkAPIConfig } from "../../../resources/link/join_config.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
+import { TalosKernelCmdline } from "../../../resources/talos_cache/runtime.ts";
+import { API, CA_ARG, JOIN_ARG } from "../../config/image/testing.ts";
+import { REMOVAL_ID } from "../../safety/guards/operation_ids.ts";
 
 /** Reads the facts of a removal that is at this step, in a cluster that the machine joined at `joinedMs`. */
-function gather(world: World, id: string, step: RemovalStep, joinedMs = 0) {
+function gather(world: World, id: string, step: RemovalStep, joinedMs = 0, isConnected = true) {
   const { metadata, spec } = world.put(ClusterMachine, id, {});
   const machine = { metadata: { ...metadata, created: timestampFromMs(joinedMs) }, spec };
   const current = world.put(ClusterMachineConfigStatus, id, { removal: { step } });
   const context = { ports: world.ports, signal: new AbortController().signal };
   return gatherRemovalFacts(
     machine,
-    { current, boot: "", target: fakeTarget(id) },
+    { current, boot: "", target: fakeTarget(id), isConnected },
     world.reader,
     context,
   );
@@ -151,4 +156,32 @@ Deno.test("a removal leaves alone an etcd member that took its name after the se
       expected,
     );
   }
+});
+
+Deno.test("a machine that could not join again is held before it leaves etcd or is wiped", async () => {
+  const world = createWorld();
+  world.put(SiderolinkAPIConfig, "api", API);
+  const boots = (id: string, cmdline: string) => {
+    world.drain(id);
+    world.put(MachineDisruption, id, { tickets: [REMOVAL_ID] });
+    world.put(MachineStatus, id, { talosVersion: "v1.11.6", schematic: {} });
+    world.put(TalosKernelCmdline, id, { cmdline });
+  };
+  const refusalOf = async (id: string, step: RemovalStep, isConnected = true) =>
+    (await gather(world, id, step, 0, isConnected)).check.refusal?.code;
+  for (const [id, step] of [["a", RemovalStep.ETCD], ["w", RemovalStep.RESET]] as const) {
+    boots(id, `${JOIN_ARG} ${CA_ARG}`);
+    strictEqual(await refusalOf(id, step), undefined);
+    boots(id, JOIN_ARG);
+    strictEqual(await refusalOf(id, step), "MachineCannotRejoin");
+    strictEqual(await refusalOf(id, step, false), undefined);
+  }
+  world.edit(Cluster, "c", { phase: "tearingDown" });
+  strictEqual(await refusalOf("w", RemovalStep.RESET), "MachineCannotRejoin");
+  world.put(NodeForceDestroyRequest, "w", {});
+  strictEqual(await refusalOf("w", RemovalStep.RESET), undefined);
+  const labels = { [LABEL_MACHINE_REQUEST_SET]: "vms" };
+  world.edit(MachineStatus, "a", { labels });
+  const { check, mayStayAway } = await gather(world, "a", RemovalStep.RESET);
+  deepStrictEqual([check.refusal, mayStayAway], [undefined, true]);
 });

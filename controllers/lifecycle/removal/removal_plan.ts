@@ -263,6 +263,7 @@ function resetStep(situation: Situation): Outcome {
     return { kind: "wait", waiting: RemovalReason.ConfigReturnsAfterReset() };
   }
   if (facts.isConnected) return unlessRefused(runningOutcome(situation), situation);
+  if (removal.mayStayAway && situation.progress.resetAt !== undefined) return DONE;
   // A reset ends with a reboot, during which the machine is disconnected.
   if (msSinceReset(situation) < AWAY_MS) return { kind: "wait", waiting: RESETTING };
   return waitForConnection(situation);

@@ -278,3 +278,11 @@ Deno.test("planRemoval() makes no irreversible call while the removal can be can
   strictEqual(does("node", {}), "clear");
   strictEqual(does("node", { node: undefined }), "clear");
 });
+
+Deno.test("planRemoval() does not wait for a provider's machine that cannot return after its reset", () => {
+  const away: Case = { at: ["reset", 5], facts: { isConnected: false, stage: undefined } };
+  const removal = { mayStayAway: true };
+  strictEqual(decide({ ...away, resetAgo: 5 }).does, "wait");
+  strictEqual(decide({ ...away, removal }).does, "wait");
+  strictEqual(decide({ ...away, removal, resetAgo: 5 }).does, "destroy");
+});

@@ -87,6 +87,8 @@ import {
 } from "../../rollout/observer/verdict.ts";
 import { RUNNING_CONFIG_STATUS } from "../../shared/rollout_inputs.ts";
 import { findInstallPause, INSTALL_PAUSE_SOURCES } from "../install/install_pause.ts";
+import { BOOT_JOIN_CA } from "../../config/image/boot_join_ca.ts";
+import { awaitsJoinCa } from "./join_ca_wait.ts";
 
 const INPUTS = {
   installPauses: INSTALL_PAUSE_SOURCES,
@@ -117,6 +119,7 @@ const INPUTS = {
   verdicts: UPGRADE_VERDICTS,
   finalCheck: FINAL_CHECK_SOURCES,
   offered: lookup(OfferedTalosVersion),
+  boot: quiet(BOOT_JOIN_CA),
   signed: quiet(RUNS_SIGNED_IMAGE),
   ...UPGRADE_RISK_INPUTS,
   ...KUBERNETES_TARGET_INPUTS,
@@ -219,6 +222,7 @@ async function gatherFacts(
     whyUnfit: () => whyUnfit(wanted, seen, status, config()),
     awaitsConfig: () =>
       awaitsConfig(inputs, versionChangeOf(seen?.talos ?? wanted.talos, wanted.talos, status)),
+    awaitsJoinCa: () => awaitsJoinCa(inputs, inputs.boot?.args ?? []),
     first: first?.talosVersion ? await imageOf(first.talosVersion, first.schematicId) : undefined,
     isConfigured: (told?.spec.clusterMachineConfigSha256 ?? "") !== "",
     isTooOld: live?.stage === Stage.MACHINE_STAGE_MAINTENANCE && told === undefined &&

@@ -43,6 +43,7 @@ export function plan(record: Changes, facts: Partial<UpgradeFacts>) {
       isDecided: true,
       whyUnfit: () => undefined,
       awaitsConfig: () => false,
+      awaitsJoinCa: () => false,
       findRisks: () => ({ image: [], hold: undefined }),
       schematicError: undefined,
       first: OLD,

@@ -31,6 +31,8 @@ export interface UpgradeFacts extends Moment {
   readonly whyUnfit: () => string | undefined;
   /** Only a configuration that the machine has not received yet fits the image. Expensive too. */
   readonly awaitsConfig: () => boolean;
+  /** With the configuration that the machine has, the new boot entry would lack the join CA. */
+  readonly awaitsJoinCa: () => boolean;
   /** The risks of the desired image. Expensive, so they are computed on demand. */
   readonly findRisks: () => { readonly image: readonly Risk[]; readonly hold: Reason | undefined };
   /** Why the requested schematic is unavailable. */

@@ -131,6 +131,7 @@ function whileIdle(before: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDeci
     : planIdleMachine(record, facts);
   const changes = {
     ...learnt,
+    awaitsJoinCa: false,
     error: "",
     obstacle: "",
     reasonCode: "",
@@ -339,6 +340,13 @@ function planDueUpgrade(
       `the machine gets its new configuration first, because the present one does not fit Talos ${facts.wanted.talos}`,
     );
     return { changes: statusOf(reason) };
+  }
+  // The upgrade may be the fix of an unready machine, on which a configuration would not pass.
+  if (!isUnready && facts.awaitsJoinCa()) {
+    const reason = UpgradeReason.WaitingForUpgradeOrder(
+      "the machine gets its new configuration first, which puts the join CA into its kernel arguments",
+    );
+    return { changes: { ...statusOf(reason), awaitsJoinCa: true } };
   }
   // Another change may keep rebooting a machine that has failed with its image.
   const undoesFailure = record.unhealthyImage !== undefined &&

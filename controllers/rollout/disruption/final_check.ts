@@ -103,6 +103,8 @@ export interface Intent {
   readonly purpose: Purpose;
   /** Absent if the machine runs no workloads, and so needs neither a budget slot nor a drain. */
   readonly operationId: string | undefined;
+  /** Why the machine could not join again after a wipe. That does not change within a boot. */
+  readonly rejoin?: Reason | undefined;
 }
 
 /** The result of the check. */
@@ -151,7 +153,7 @@ export async function runFinalCheck(
   const first = await readEvidence(machine, intent, context);
   const readMs = clock.nowMs();
   return {
-    refusal: findRefusal(first, { ...first, ...await readState() }),
+    refusal: findRefusal(first, { ...first, rejoin: intent.rejoin, ...await readState() }),
     clear: async (target, signal, quorum) => {
       const isFresh = Math.abs(clock.nowMs() - readMs) <= FRESH_MS;
       const found = isFresh ? first : await readEvidence(machine, intent, { ...context, signal });
@@ -160,6 +162,7 @@ export async function runFinalCheck(
         free: RemovalReason.RemovalBlocked("the machine is in a cluster"),
         space: RemovalReason.RemovalBlocked("the free disk space was not checked"),
         quorum: quorum ?? found.quorum,
+        rejoin: intent.rejoin,
         ...await readState(),
       });
     },

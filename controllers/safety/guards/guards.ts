@@ -27,6 +27,7 @@ export const GUARDS = [
   "drain",
   "quorum",
   "data",
+  "rejoin",
   "space",
 ] as const;
 
@@ -77,7 +78,7 @@ export const OPERATIONS = {
   },
   leaveEtcd: {
     title: "Removal: leaving etcd",
-    always: ["lock", "pause", "restore", "identity", "quorum"],
+    always: ["lock", "pause", "restore", "identity", "quorum", "rejoin"],
     unlessBroken: ["turn", ...ADMISSION, "budget", "drain", "data"],
   },
   wipe: {
@@ -94,6 +95,7 @@ export const OPERATIONS = {
       "drain",
       "quorum",
       "data",
+      "rejoin",
     ],
     unlessBroken: ["checks"],
   },
@@ -125,7 +127,7 @@ export const OPERATIONS = {
   restoreEtcd: { title: "etcd restore", always: ["identity"], unlessBroken: [] },
   deleteCluster: {
     title: "Deleting a cluster or its control plane set",
-    always: ["identity"],
+    always: ["identity", "rejoin"],
     unlessBroken: [],
   },
 } as const satisfies Record<string, Row>;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, doesNotMatch, match } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, match, ok } from "node:assert/strict";
 import { zstdCompressSync } from "node:zlib";
 import type { RunningImage } from "../../config/image/running_image.ts";
 import { findImageRisks, type ImageChange } from "./image.ts";
@@ -211,5 +211,26 @@ Deno.test("a machine that the KMS unlocks gets no join URL that it cannot trust"
     [{}, { ...tls, ...SEALED }, ""],
     [{}, { ...tls, needsPlaintextJoin: true }, ""],
     [{}, { ...SEALED, needsPlaintextJoin: true }, ""],
+  ]);
+});
+
+Deno.test("arguments that exceed the command line are refused, unless the machine has booted with them", () => {
+  const [fits, long] = [1_600, 1_700].map((length) => `a=${"x".repeat(length)}`);
+  ok(fits && long);
+  const grub = { takesArgs: false, installArgs: [long] };
+  check([
+    [{}, next([fits, JOIN]), ""],
+    [{}, next([long, JOIN]), "CommandLineTooLong refused"],
+    [{ isInstalled: false }, next([long, JOIN]), "CommandLineTooLong refused"],
+    [{}, grub, "CommandLineTooLong refused"],
+    [{ cmdline: [long, `${JOIN}?jointoken=secret`] }, next([long, JOIN]), ""],
+  ]);
+});
+
+Deno.test("an upgrade in maintenance mode is held if GRUB would lose the join CA", () => {
+  check([
+    [{ cmdline: [] }, { takesArgs: false, needsJoinCa: true }, "ImageLosesArguments"],
+    [{ cmdline: [] }, { takesArgs: false }, ""],
+    [{ cmdline: [] }, { needsJoinCa: true }, ""],
   ]);
 });

@@ -34,7 +34,7 @@ export async function describeErasedStorage(
   return [
     ...describeProviderDisks(state, id).map((disk) => `its provider erases ${disk}`),
     ...(await describePinnedVolumes(kubernetes, cluster, [id], readerOf(state))).values(),
-    ...describeLostConnection(state, id),
+    ...await describeLostConnection(state, id),
   ];
 }
 

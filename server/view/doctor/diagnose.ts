@@ -42,6 +42,7 @@ import { checkOrphans } from "./orphan_check.ts";
 import { OrphanedAccess } from "../../../resources/auth/orphaned_access.ts";
 import { checkSelectors } from "./selector_check.ts";
 import { checkIgnoredResources } from "./ignored_check.ts";
+import { checkJoinCa } from "./join_ca_check.ts";
 
 /** The checks of the server, each with the type that the caller must be able to read. */
 const SERVER_CHECKS = [
@@ -85,6 +86,7 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
     findings.push(
       ...checkEtcdBackups(facts, cluster),
       ...await checkNextBoot(state, id),
+      ...await checkJoinCa(state, id),
       ...checkIndependence(state, cluster),
       ...checkOtherSoftware(state, id),
       ...checkHealthChecks(state, id),

@@ -19,6 +19,7 @@ import { describeDisk, identifyDisks } from "../../../resources/machine/disks.ts
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { changesToTypes, type Effect, type PreviewContext, readerOf } from "./context.ts";
+import { REJOIN_FAULT } from "../../../controllers/lifecycle/removal/rejoin_guard.ts";
 
 /** Describes the disks, besides the system disk, that a static provider wipes. */
 export function describeProviderDisks(state: StateView, id: string): string[] {
@@ -30,9 +31,15 @@ export function describeProviderDisks(state: StateView, id: string): string[] {
 }
 
 /** Warns if a machine, such as an adopted one, joins only by the configuration that its wipe erases. */
-export function describeLostConnection(state: StateView, id: string): string[] {
+export async function describeLostConnection(state: StateView, id: string): Promise<string[]> {
   const status = peekResource(state, MachineStatus, id);
   if (status === undefined || state.peek(refOf(NodeForceDestroyRequest, id))) return [];
+  if (await REJOIN_FAULT.read(status, readerOf(state)) === "lost") {
+    return [
+      "its kernel arguments lack the join CA, so its wipe will be held; upgrade Talos first, which " +
+      'adds the CA, or go on with "batuta ctl machine release MACHINE" and boot it from installation media',
+    ];
+  }
   const { metadata: { labels }, spec: { kernelCmdline, platformMetadata } } = status;
   // Other platforms load their user data again.
   const mayReturn = kernelCmdline === "" || (platformMetadata?.platform || "metal") !== "metal" ||
@@ -93,10 +100,12 @@ export async function predictWipedStorage(
     const volumes = cluster && kubernetes
       ? await describePinnedVolumes(kubernetes, cluster, ids, readerOf(before))
       : [];
-    const waits = ids.flatMap((id) =>
-      describeLostConnection(context.after, id)
-        .map((text) => [id, `A wiped machine may not rejoin: ${text}`] as const)
-    );
+    const waits = (await Promise.all(ids.map(async (id) =>
+      (await describeLostConnection(context.after, id))
+        .map((text) =>
+          [id, `A wiped machine may not rejoin: ${text}`] as const
+        )
+    ))).flat();
     return [...Map.groupBy([...disks, ...volumes, ...cluster ? waits : []], ([, text]) => text)]
       .map(([text, all]) => ({ ref, text: `${text}.`, machines: all.map(([id]) => id) }));
   }));
