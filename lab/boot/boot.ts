@@ -18,14 +18,13 @@ import {
 import type { TunnelNet } from "../../link/tunnel_net.ts";
 import type { CertificateAndKey } from "../../talos/config/secrets/pki.ts";
 import { createEventQueue, createXids, type EventQueue } from "../logs/events.ts";
-import { parseKernelArgs, type ServerAddresses } from "./kernel_args.ts";
+import { parseKernelArgs, type ServerAddresses, withinKernelLimit } from "./kernel_args.ts";
 import { createKernelLog, type KernelLog } from "../logs/kernel_log.ts";
 import { createKubernetesRuntime, type KubernetesRuntime } from "../kubernetes/runtime.ts";
 import type { MachineConfig } from "../machine_config.ts";
 import type { MachineCore } from "../machine_core.ts";
 import { ResourceStore } from "../resources/resource_store.ts";
 import type { DiscoveredMember } from "../world.ts";
-import { withinKernelLimit } from "./command_line.ts";
 
 /** The machine stages, named as in Talos resources. */
 export type MachineStage =

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The kernel command line that Talos's installer gives a boot entry, and the part of it that the
- * kernel gets.
+ * The kernel command line that Talos's installer gives a boot entry.
  *
  * systemd-boot always uses the command line of the image's UKI. For GRUB the installer builds one
  * from the configuration and a few running arguments, unless it is told to use that of the UKI.
@@ -28,12 +27,6 @@ const PRESERVED = [
   "talos.dashboard.disabled",
   "net.ifnames",
 ];
-
-/** The kernel's limit on amd64 and arm64, without the final zero byte. */
-const MAX_BYTES = 2_047;
-
-/** What the bootloader, the platform and Talos's defaults take in Talos 1.11. */
-const TALOS_BYTES = 231;
 
 /** The bootloader and the extra kernel arguments of a new boot entry. */
 export function bootEntryOf(
@@ -64,12 +57,6 @@ export function bootEntryOf(
       ...PRESERVED.flatMap(running),
     ].join(" "),
   };
-}
-
-/** Bootloaders drop the first argument that does not fit, and all later ones, without an error. */
-export function withinKernelLimit(args: string): string {
-  const room = MAX_BYTES - TALOS_BYTES;
-  return args.length <= room ? args : args.slice(0, Math.max(args.lastIndexOf(" ", room), 0));
 }
 
 /** Whether the machine has booted through systemd-boot, from its disk or from boot media. */

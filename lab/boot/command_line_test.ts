@@ -4,7 +4,8 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { readMachineConfig } from "../machine_config.ts";
 import { createCore } from "../machine_options.ts";
 import { createBoot } from "./boot.ts";
-import { bootEntryOf, type InstallerCaller, withinKernelLimit } from "./command_line.ts";
+import { bootEntryOf, type InstallerCaller } from "./command_line.ts";
+import { withinKernelLimit } from "./kernel_args.ts";
 
 const JOIN = "siderolink.api=https://batuta.example:8090";
 

@@ -81,3 +81,15 @@ export function parseLogUrl(text: string): HostPort {
 function unbracket(host: string): string {
   return host.startsWith("[") ? host.slice(1, -1) : host;
 }
+
+/** The kernel's limit on amd64 and arm64, without the final zero byte. */
+const MAX_BYTES = 2_047;
+
+/** What the bootloader, the platform and Talos's defaults take in Talos 1.11. */
+const TALOS_BYTES = 231;
+
+/** Bootloaders drop the first argument that does not fit, and all later ones, without an error. */
+export function withinKernelLimit(args: string): string {
+  const room = MAX_BYTES - TALOS_BYTES;
+  return args.length <= room ? args : args.slice(0, Math.max(args.lastIndexOf(" ", room), 0));
+}
