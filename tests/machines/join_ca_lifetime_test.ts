@@ -35,11 +35,20 @@ import { MachineUpgradeSpec_Step as Step } from "../../proto/gen/batuta/upgrade_
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 
-const TALOS = ["1.9.6", "1.10.8", "1.10.9", "1.11.5", "1.11.6", "1.12.11", "1.13.10", "1.14.9"];
+/** The offered versions of Talos, each with its Kubernetes. A cluster starts with the first. */
+const VERSIONS: Readonly<Record<string, readonly string[]>> = {
+  "1.9.6": ["1.32.3"],
+  "1.10.9": ["1.32.3"],
+  "1.11.5": ["1.34.1"],
+  "1.11.6": ["1.34.1", "1.32.3"],
+  "1.12.11": ["1.34.1"],
+  "1.13.10": ["1.34.1"],
+  "1.14.9": ["1.34.1"],
+  "1.15.0": ["1.34.1"],
+};
 
 async function startSite(cleanup: AsyncDisposableStack) {
-  const versions = Object.fromEntries(TALOS.map((version) => [version, ["1.32.3"]]));
-  const server = cleanup.use(await startServerProcess({ joinScheme: "https", versions }));
+  const server = cleanup.use(await startServerProcess({ joinScheme: "https", versions: VERSIONS }));
   const world = createWorld();
   const run = (line: string, ...more: string[]) => ctl(server, ...line.split(" "), ...more);
   const must = async (line: string, ...more: string[]): Promise<string> => {
@@ -63,7 +72,14 @@ async function startSite(cleanup: AsyncDisposableStack) {
     });
   const create = async (talos: string, ...machines: EmulatedMachine[]) => {
     const ids = machines.map(({ uuid }) => uuid);
-    await createCluster(server.state, ids.slice(0, 1), ids.slice(1), undefined, talos, "1.32.3");
+    await createCluster(
+      server.state,
+      ids.slice(0, 1),
+      ids.slice(1),
+      undefined,
+      talos,
+      VERSIONS[talos]?.[0],
+    );
     await createResource(server.state, ClusterMaintenance, CLUSTER, { controlPlaneWatch: "0s" });
     await untilRuns(talos, ids.length);
     await unprotect(server.state, CLUSTER);
@@ -186,8 +202,8 @@ Deno.test("kernel arguments keep the CA, and are refused if they would cut it of
 const LIVES: readonly [name: string, versions: string[], options?: Partial<MachineOptions>][] = [
   ["GRUB, Talos 1.11", ["1.11.6"]],
   ["GRUB, from Talos 1.9 to 1.10", ["1.9.6", "1.10.9"]],
-  ["GRUB, from Talos 1.11 to 1.14", ["1.11.6", "1.12.11", "1.13.10", "1.14.9"]],
-  ["GRUB with the UKI's command line", ["1.13.10", "1.14.9"]],
+  ["GRUB, from Talos 1.11 to 1.15", ["1.11.6", "1.12.11", "1.13.10", "1.14.9", "1.15.0"]],
+  ["GRUB with the UKI's command line", ["1.13.10", "1.14.9", "1.15.0"]],
   ["systemd-boot", ["1.10.9", "1.11.6"], { isUefi: true }],
   ["Secure Boot", ["1.11.5", "1.11.6"], { hasSecureBootMedia: true }],
 ];
@@ -206,6 +222,7 @@ for (const [name, [first = "", ...later], options] of LIVES) {
       match(inlineConfigOf(machine), /name: batuta-join/);
     }
     doesNotMatch(inlineConfigOf(machine), /jointoken/);
+    await unprotect(site.server.state, CLUSTER);
     await site.server.state.teardown(refOf(Cluster, CLUSTER), { owner: "" });
     await site.untilFree(machine);
   });
