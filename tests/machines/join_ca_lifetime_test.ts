@@ -212,7 +212,10 @@ for (const [name, [first = "", ...later], options] of LIVES) {
   Deno.test(`a wiped machine returns: ${name}`, async () => {
     await using cleanup = new AsyncDisposableStack();
     const site = await startSite(cleanup);
-    const machine = await site.boot(first, options);
+    // Secure Boot media that no factory has signed would wait for an approval.
+    const upload = { method: "POST", body: "customization: {}" };
+    const { id } = await (await fetch(`${site.server.factory.url}/schematics`, upload)).json();
+    const machine = await site.boot(first, { schematic: id, ...options });
     await site.create(first, machine);
     match(inlineConfigOf(machine), /name: batuta-join/);
     for (const version of later) {
