@@ -125,7 +125,7 @@ Deno.test("seedState() writes the connection parameters over changes made by han
     strictEqual(features?.imageFactoryPxeBaseUrl, "https://pxe.factory.altlinux.space");
     strictEqual(features.auditLogEnabled, true);
     const version = await specOf(state, SysVersion, "current");
-    strictEqual(version?.backendVersion, "v1.11.0+batuta.1.2.3");
+    strictEqual(version?.backendVersion, "v1.15.0+batuta.1.2.3");
     strictEqual(version.backendApiVersion, 3);
   }));
 
