@@ -32,6 +32,7 @@ const REFUSED_TYPES: readonly string[] = [
   "DryRunStatuses.omni.sidero.dev",
   "MachineOperationStatuses.omni.sidero.dev",
   "RotateEtcdCAs.omni.sidero.dev",
+  "VersionContract.omni.sidero.dev",
   "VersionContracts.omni.sidero.dev",
 ];
 
@@ -52,6 +53,7 @@ const UNREPORTED: Readonly<Record<string, string>> = {
   "specs.MachinePendingUpdatesSpec.Upgrade": "from_image_factory_host to_image_factory_host",
   "specs.MachineSetStatusSpec": "kubernetes_enabled etcd_enabled",
   "specs.MachineStatusSpec.HardwareStatus": "memory_total_bytes",
+  "specs.PermissionsSpec": "can_access_internals",
   "specs.SchematicConfigurationSpec": "accepted_ids",
   "specs.SiderolinkSpec": "talos_version preshared_key_supported",
   "specs.TalosUpgradeStatusSpec": "pause_reason",
