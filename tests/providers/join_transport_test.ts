@@ -13,6 +13,12 @@ import { TALOS_VERSION, within } from "../support/server_process.ts";
 import { PACE } from "../support/talos_site.ts";
 import { LabCloud } from "./lab_cloud.ts";
 import { buildSdk, Program, providerTest, serveAnswers } from "./programs.ts";
+import { emptyDisk } from "../../lab/disk.ts";
+import { hardwareOf } from "../../lab/hardware.ts";
+import { readSchematic } from "../../lab/images/schematic.ts";
+import type { MachineOptions } from "../../lab/machine_options.ts";
+import { createWorld } from "../../lab/world.ts";
+import { changeSchematic } from "../../talos/config/schematic_text.ts";
 
 const VERSIONS = `--talos ${TALOS_VERSION} --kubernetes 1.34.1 --yes`;
 
@@ -68,43 +74,57 @@ providerTest("a provider whose SDK drops the join CA works after one command", a
   doesNotMatch(await ctl("provider status lab"), /join CA/);
 });
 
-Deno.test("an encrypted cluster boots without TLS, and no other machine changes", async () => {
+Deno.test("an encrypted cluster boots without TLS, and no other machine changes", async (t) => {
   await using cleanup = new AsyncDisposableStack();
   const { server, ctl, until } = await startDefaultServer(cleanup);
   const kernelArgs = (await ctl("jointoken kernel-args")).trim();
-  const boot = async (): Promise<EmulatedMachine> => {
-    const options = { kernelArgs, bindAddress: "127.0.0.1", pace: PACE };
-    const machine = cleanup.adopt(startMachine(options), (each) => each.close());
-    await until("machine list -o wide", new RegExp(`${machine.uuid}.*maintenance`));
-    return machine;
+  const world = createWorld(Date.now);
+  const boot = (index: number, options: MachineOptions): EmulatedMachine => {
+    const hardware = hardwareOf("site", index);
+    const machine = startMachine({
+      ...options,
+      hardware,
+      world,
+      bindAddress: "127.0.0.1",
+      pace: PACE,
+    });
+    return cleanup.adopt(machine, () => machine.close());
   };
-  const [fresh, used] = [await boot(), await boot()];
-  await ctl(`cluster create open --control-planes ${used.uuid} ${VERSIONS}`);
-  const { bootId, config } = used;
+  const { id, text } = readSchematic(changeSchematic("", kernelArgs.split(" ")));
+  const installation = {
+    disk: "/dev/vda",
+    image: "",
+    version: `v${TALOS_VERSION}`,
+    schematic: id,
+    schematicText: text,
+  };
+  const fresh = boot(1, { kernelArgs });
+  // It must get a new image before its disks are locked.
+  const installed = boot(2, { kernelArgs, disk: { ...emptyDisk(), installation } });
+  const other = boot(3, { kernelArgs });
+  await until("machine list", /(?:maintenance[^]*){3}/);
+  const { bootId, config } = other;
 
-  const create = `cluster create prod --control-planes ${fresh.uuid} --disk-encryption ${VERSIONS}`;
-  match(await ctl(create, 1), /--join-transport plaintext/);
-  match(await ctl(`${create} --join-transport plaintext`), /node token unencrypted/);
-  match(fresh.config ?? "", /apiUrl: https:/);
-  match(await ctl("cluster set prod --join-transport tls --yes", 1), /unable to boot/);
-  strictEqual(used.bootId, bootId);
-  strictEqual(used.config, config);
+  await t.step("the cluster is created as the refusal advises", async () => {
+    const create =
+      `cluster create prod --control-planes ${fresh.uuid} --workers ${installed.uuid} --disk-encryption ${VERSIONS}`;
+    const option = /--join-transport \w+/.exec(await ctl(create, 1))?.[0];
+    const created = await ctl(`${create} ${option} --timeout 200s`);
+    match(created.replace(/\s+/g, " "), /node token unencrypted/);
+    match(fresh.config ?? "", /apiUrl: https:/);
+    match(await ctl("cluster set prod --join-transport tls --yes", 1), /unable to boot/);
+    strictEqual(other.bootId, bootId);
+    strictEqual(other.config, config);
+  });
 
-  await server.stop("SIGTERM");
-  await fresh.powerOff();
-  await server.start();
-  fresh.powerOn();
-  await fresh.until(({ isReady }) => isReady, AbortSignal.timeout(DEADLINE_MS));
-  await ctl("address status");
-
-  // A machine that is installed with the other URL gets a new image before its disks are locked.
-  await ctl("cluster set open --deletion-protection off --yes");
-  await ctl("cluster delete open --yes");
-  await until("machine list -o wide", new RegExp(`${used.uuid}.*maintenance`));
-  await ctl(
-    `cluster create second --control-planes ${used.uuid} --disk-encryption --join-transport plaintext ${VERSIONS}`,
-  );
-  await used.powerOff();
-  used.powerOn();
-  await used.until(({ isReady }) => isReady, AbortSignal.timeout(DEADLINE_MS));
+  await t.step("it boots after a power failure of the site", async () => {
+    await server.stop("SIGTERM");
+    for (const machine of [fresh, installed]) await machine.powerOff();
+    await server.start();
+    for (const machine of [fresh, installed]) {
+      machine.powerOn();
+      await machine.until(({ isReady }) => isReady, AbortSignal.timeout(DEADLINE_MS));
+    }
+    await ctl("address status");
+  });
 });
