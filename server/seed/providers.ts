@@ -41,7 +41,11 @@ import { encodeToken } from "./tokens.ts";
 import { EVENTS_PORT, LOGS_PORT } from "../config/tunnel_ports.ts";
 import { peekResource, putResource, removeResource, selectionOf } from "../../lib/cosi/typed.ts";
 import { Link } from "../../resources/link/link.ts";
-import { InfraMachine, InfraMachineStatus } from "../../resources/provider/infra_machine.ts";
+import {
+  InfraMachine,
+  InfraMachineRegistration,
+  InfraMachineStatus,
+} from "../../resources/provider/infra_machine.ts";
 import { joinsInPlaintext, withoutTls } from "../../resources/link/join_transport.ts";
 
 function ofProvider(id: string): Selection {
@@ -93,7 +97,8 @@ export async function seedJoinConfig(
   random: RandomBytes,
   origin: ProviderOrigin,
 ): Promise<void> {
-  const kept = peekResource(state, ProviderJoinConfig, id)?.spec.joinToken ?? "";
+  const stored = peekResource(state, ProviderJoinConfig, id)?.spec;
+  const kept = stored?.joinToken ?? "";
   const joinToken = kept === "" ? encodeToken(random(32)) : kept;
   const isPlaintext = joinsInPlaintext(peekResource(state, InfraProvider, id));
   const apiUrl = formatMachineApiUrl(config.machineApiAdvertisedUrl);
@@ -105,10 +110,17 @@ export async function seedJoinConfig(
     eventSinkPort: EVENTS_PORT,
     logServerPort: LOGS_PORT,
   });
+  const hasJoinedWithCa = stored?.hasJoinedWithCa === true ||
+    !isPlaintext && joinCaOf(state) !== "" &&
+      state.snapshot(InfraMachineRegistration, ofProvider(id)).length > 0;
   const { kernelArgs, config: documents } = joinConfigWithSite(join, publicSite(state));
   await putResource(state, ProviderJoinConfig, {
     id,
-    spec: { joinToken, config: { kernelArgs: [...kernelArgs], config: documents } },
+    spec: {
+      joinToken,
+      hasJoinedWithCa,
+      config: { kernelArgs: [...kernelArgs], config: documents },
+    },
     labels: { [LABEL_INFRA_PROVIDER_ID]: id },
     annotations: {
       ...origin !== "configuration" && { [ANNOTATION_PROVIDER_ORIGIN]: origin },

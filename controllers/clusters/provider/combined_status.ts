@@ -113,9 +113,13 @@ function planCombinedStatus(
   const { name = "", description = "", icon = "", version = "" } = status?.spec ?? {};
   const error = health?.spec.error ?? "";
   const hasJoinCa = Boolean(api?.spec.joinCa);
-  const warning = findJoinWarning(provider, { status, hasJoinCa, hasMachine: joined.length > 0 });
-  const isEnrolled = secret !== undefined &&
-    joinsInPlaintext(secret) === joinsInPlaintext(provider);
+  const isPlaintext = joinsInPlaintext(provider);
+  // The proof is stored, because it must outlast the machines.
+  const isProofStored = secret?.spec.hasJoinedWithCa === true;
+  const hasMachine = isProofStored || hasJoinCa && !isPlaintext && joined.length > 0;
+  const warning = findJoinWarning(provider, { status, hasJoinCa, hasMachine });
+  const isEnrolled = secret !== undefined && joinsInPlaintext(secret) === isPlaintext &&
+    isProofStored === hasMachine;
   const waiting = left
     ? ProviderReason.ProviderBeingRemoved(left)
     : connected

@@ -65,8 +65,8 @@ export function findJoinWarning(
   const { id } = provider.metadata;
   const command = ctl("provider", "set", id, "--join-transport", "plaintext");
   const finding = isKnown
-    ? `provider "${id}" reports ${name} ${version}, whose machines cannot join, because that ` +
-      "release does not give them the server's join CA; use a build with Omni's SDK 1.14 or later, or"
+    ? `provider "${id}" reports ${name} ${version}, a release that does not give its machines the ` +
+      "server's join CA, which they need to join; unless it is a later build with Omni's SDK 1.14,"
     : `it is not known whether provider "${id}" gives its machines the server's join CA, which ` +
       "they need to join; if it was built with an Omni SDK before 1.14,";
   return { isKnown, text: `${finding} run "${command}". ${PROVIDER_EXPOSURE.slice(0, -1)}` };
