@@ -105,11 +105,11 @@ Deno.test("an encrypted cluster boots without TLS, and no other machine changes"
   await until("machine list", /(?:maintenance[^]*){3}/);
   const { bootId, config } = other;
 
-  await t.step("the cluster is created as the refusal advises", async () => {
+  const isCreated = await t.step("the cluster is created as the refusal advises", async () => {
     const create =
       `cluster create prod --control-planes ${fresh.uuid} --workers ${installed.uuid} --disk-encryption ${VERSIONS}`;
     const option = /--join-transport \w+/.exec(await ctl(create, 1))?.[0];
-    const created = await ctl(`${create} ${option} --timeout 200s`);
+    const created = await ctl(`${create} ${option} --timeout 120s`);
     match(created.replace(/\s+/g, " "), /node token unencrypted/);
     match(fresh.config ?? "", /apiUrl: https:/);
     match(await ctl("cluster set prod --join-transport tls --yes", 1), /unable to boot/);
@@ -117,13 +117,17 @@ Deno.test("an encrypted cluster boots without TLS, and no other machine changes"
     strictEqual(other.config, config);
   });
 
+  if (!isCreated) return;
   await t.step("it boots after a power failure of the site", async () => {
     await server.stop("SIGTERM");
     for (const machine of [fresh, installed]) await machine.powerOff();
     await server.start();
     for (const machine of [fresh, installed]) {
       machine.powerOn();
-      await machine.until(({ isReady }) => isReady, AbortSignal.timeout(DEADLINE_MS));
+      await machine.until(
+        ({ isReady, clusterName }) => isReady && clusterName === "prod",
+        AbortSignal.timeout(DEADLINE_MS),
+      );
     }
     await ctl("address status");
   });

@@ -43,6 +43,8 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { joinsInPlaintext } from "../../../resources/link/join_transport.ts";
+import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
+import { needsPlaintextImage } from "../upgrade/plaintext_image.ts";
 
 const INPUTS = {
   kms: first(every(KMSStatus)),
@@ -108,6 +110,12 @@ export async function findEncryptionRisk(
       `its ${name} partition contains data, which Talos cannot encrypt; use a machine with an empty disk`,
     );
   }
+  const schematic = inputs.genOptions?.spec.installImage?.schematicId ?? "";
+  if (needsPlaintextImage(status, inputs.cluster, schematic)) {
+    return UpgradeReason.InstallingTalos(
+      "upgrading the machine first: its image needs the join URL without TLS",
+    );
+  }
   if (!volumes.some(([name, keys]) => name === "STATE" && keys.every(isServerKey))) return;
   const problem = inputs.kms.spec.problem ||
     findBootProblem(bootFactsOf(status, inputs, text, configFacts(documents).installImage ?? ""));
@@ -168,8 +176,7 @@ function findTlsProblem(facts: BootFacts): string | undefined {
   if (facts.isInstalled) {
     const running = facts.cmdline || facts.runningSchematic;
     if (running.includes(argument)) return undefined;
-    return "its installed image still has a join URL with TLS; if no upgrade replaces the image, " +
-      "wipe its disk and install it again";
+    return "its installed image still has a join URL with TLS; wipe its disk and install it again";
   }
   if (facts.takesImageArguments || facts.cmdline.includes(argument)) return undefined;
   return "GRUB would keep the join URL of its boot media, which has TLS; boot it with UEFI, or " +

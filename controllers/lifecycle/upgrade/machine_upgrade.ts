@@ -89,6 +89,7 @@ import { RUNNING_CONFIG_STATUS } from "../../shared/rollout_inputs.ts";
 import { findInstallPause, INSTALL_PAUSE_SOURCES } from "../install/install_pause.ts";
 import { BOOT_JOIN_CA } from "../../config/image/boot_join_ca.ts";
 import { awaitsJoinCa } from "./join_ca_wait.ts";
+import { needsPlaintextImage } from "./plaintext_image.ts";
 
 const INPUTS = {
   installPauses: INSTALL_PAUSE_SOURCES,
@@ -225,8 +226,9 @@ async function gatherFacts(
     awaitsJoinCa: () => awaitsJoinCa(inputs, inputs.boot?.args ?? []),
     first: first?.talosVersion ? await imageOf(first.talosVersion, first.schematicId) : undefined,
     isConfigured: (told?.spec.clusterMachineConfigSha256 ?? "") !== "",
-    isTooOld: live?.stage === Stage.MACHINE_STAGE_MAINTENANCE && told === undefined &&
-      !inputs.installation?.spec.installingInBoot && isTooOld(status, contract),
+    needsUpgradeFirst: live?.stage === Stage.MACHINE_STAGE_MAINTENANCE && told === undefined &&
+      !inputs.installation?.spec.installingInBoot &&
+      (isTooOld(status, contract) || needsPlaintextImage(status, cluster, wanted.schematic)),
     installPause: live?.stage === Stage.MACHINE_STAGE_MAINTENANCE
       ? await findInstallPause(machine, reader, moment.nowMs)
       : undefined,

@@ -48,7 +48,7 @@ export function plan(record: Changes, facts: Partial<UpgradeFacts>) {
       schematicError: undefined,
       first: OLD,
       isConfigured: true,
-      isTooOld: false,
+      needsUpgradeFirst: false,
       hasNodeToken: true,
       hasOwnImage: () => false,
       boot: "1",

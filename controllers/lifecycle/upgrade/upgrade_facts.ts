@@ -43,8 +43,8 @@ export interface UpgradeFacts extends Moment {
   readonly hasOwnImage: () => boolean;
   /** The machine has received a configuration. */
   readonly isConfigured: boolean;
-  /** The machine is in maintenance mode, and its Talos cannot read the cluster's configurations. */
-  readonly isTooOld: boolean;
+  /** The machine is in maintenance mode, and cannot take its first configuration with its present image. */
+  readonly needsUpgradeFirst: boolean;
   readonly installPause?: Reason | undefined;
   readonly hasNodeToken: boolean;
   /** A configuration change or a user has requested a reboot, or the machine has announced one. */

@@ -205,7 +205,8 @@ function observeImage(record: MachineUpgradeSpec, facts: UpgradeFacts): Changes 
 /** A machine in maintenance mode serves no workload, so it needs no rollout slot. */
 function planMaintenanceUpgrade(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision {
   const { failure } = record;
-  const isInMaintenance = facts.isTooOld || facts.live?.stage === Stage.MACHINE_STAGE_MAINTENANCE;
+  const isInMaintenance = facts.needsUpgradeFirst ||
+    facts.live?.stage === Stage.MACHINE_STAGE_MAINTENANCE;
   if (!isInMaintenance || !facts.isDecided || failure !== "") {
     return enterPhase(UpgradeState.NEW, undefined);
   }
@@ -213,7 +214,9 @@ function planMaintenanceUpgrade(record: MachineUpgradeSpec, facts: UpgradeFacts)
   const risks = { imageRisks: image.map(storedRisk) };
   const recheck = hold === undefined ? {} : { retryAfterMs: READ_AGAIN_MS };
   // The controllers that install Talos run the same check, and report its hold.
-  if (!facts.isTooOld) return { ...enterPhase(UpgradeState.NEW, undefined, risks), ...recheck };
+  if (!facts.needsUpgradeFirst) {
+    return { ...enterPhase(UpgradeState.NEW, undefined, risks), ...recheck };
+  }
   if (facts.installPause !== undefined) {
     const paused = enterPhase(UpgradeState.NEW, facts.installPause, risks);
     return { ...paused, retryAfterMs: INSTALL_PAUSE_POLL_MS };

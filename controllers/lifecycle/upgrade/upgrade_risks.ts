@@ -42,8 +42,8 @@ const NO_RISKS = { image: [], hold: undefined };
 /** Reads what the checks need, unless the machine runs the desired image or is getting it. */
 export async function prepareRiskCheck(
   machine: Resource<typeof ClusterMachine>,
-  { current, wanted, seen, isTooOld, acceptance, versions, probeStatus }:
-    & Pick<UpgradeFacts, "current" | "wanted" | "seen" | "isTooOld">
+  { current, wanted, seen, needsUpgradeFirst, acceptance, versions, probeStatus }:
+    & Pick<UpgradeFacts, "current" | "wanted" | "seen" | "needsUpgradeFirst">
     & FactsOf<typeof UPGRADE_RISK_INPUTS>,
   { reader, read, installImages, signal }: {
     readonly reader: ReaderOf<typeof IMAGE_RISK_INPUTS>;
@@ -61,7 +61,8 @@ export async function prepareRiskCheck(
   const isKnown = isCurrent || isUndone && isSameImage(installed, wanted);
   const facts = isKnown ? undefined : await readInputs(IMAGE_RISK_INPUTS, machine, reader);
   // An installed machine joins with the image that it has, and is checked as a member.
-  const staysAsItIs = installed === undefined && facts?.running?.isInstalled && !isTooOld &&
+  const staysAsItIs = installed === undefined && facts?.running?.isInstalled &&
+    !needsUpgradeFirst &&
     !facts.applied?.spec.clusterMachineConfigSha256;
   const schematic = facts && !staysAsItIs
     ? await readNextSchematic(facts, wanted.schematic, read, signal)
