@@ -51,8 +51,9 @@ export const ANNOTATION_ADDRESS_POOL = "batuta.altlinux.org/address-pool";
 export const ANNOTATION_OVERWRITE_OS = "batuta.altlinux.org/overwrite-operating-system";
 
 /**
- * On an InfraProvider: `plaintext` gives its new machines the join URL without TLS. `tls` confirms
- * that it passes on the join CA. Option: `provider set --join-transport`. @setting
+ * On a Cluster or an InfraProvider: `plaintext` gives the cluster's images, or the provider's new
+ * machines, the join URL without TLS; or `tls`. Option: `--join-transport` of `cluster set` and
+ * `provider set`. @setting
  */
 export const ANNOTATION_JOIN_TRANSPORT = "batuta.altlinux.org/join-transport";
 

@@ -130,6 +130,7 @@ const WAIT_ANYWAY = [
   "provider cordon",
   "provider delete",
   "provider reject",
+  "provider set",
   "provider uncordon",
 ];
 

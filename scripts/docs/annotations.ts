@@ -50,7 +50,9 @@ export function declaredKeys(): MetadataKey[] {
       isPerMachine ? ", MachineSet or MachineSetNode" : ""
     }: ${description}${flag ? ` Option: \`cluster set ${flag.replace(/ .*/, "")}\`.` : ""}`,
   }));
-  return [...readFiles(files).values()].flatMap(findKeys).concat(settings)
+  // A setting that other resources have too is described where its key is declared.
+  const declared = [...readFiles(files).values()].flatMap(findKeys);
+  return declared.concat(settings.filter(({ key }) => !declared.some((each) => each.key === key)))
     .toSorted((a, b) => a.key < b.key ? -1 : 1);
 }
 

@@ -18,7 +18,7 @@ const DUE = {
 function isDue(change: Partial<typeof DUE>): boolean {
   const { transport, diskEncryption, systemDisk, scheme, fullId } = { ...DUE, ...change };
   const status = fakeResource(MachineStatus, "m", {
-    hardware: { blockdevices: [{ linuxName: "/dev/vda", systemDisk }] },
+    hardware: { blockdevices: [{ devPath: "/dev/vda", systemDisk }] },
     kernelCmdline: `siderolink.api=${scheme}://192.0.2.1:8090`,
     schematic: { fullId },
   });
