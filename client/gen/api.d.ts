@@ -1383,7 +1383,7 @@ export interface Schemas {
   "specs.PermissionsSpec": { canReadClusters: boolean; canCreateClusters: boolean; canManageUsers: boolean; canReadMachines: boolean; canRemoveMachines: boolean; canReadMachineLogs: boolean; canReadMachineConfigPatches: boolean; canManageMachineConfigPatches: boolean; canManageBackupStore: boolean; canAccessMaintenanceNodes: boolean; canReadAuditLog: boolean; canReadJoinTokens: boolean; canManageJoinTokens: boolean; canReadInstallationMedia: boolean; canManageInstallationMedia: boolean };
   "specs.PlatformConfigSpec": { label: string; description: string; architectures: ("UNKNOWN_ARCH" | "AMD64" | "ARM64")[]; documentation: string; diskImageSuffix: string; bootMethods: ("UNKNOWN_BOOT" | "DISK_IMAGE" | "ISO" | "PXE")[]; minVersion: string; secureBootSupported: boolean };
   "specs.PosthogSettings": { apiKey: string; apiHost: string };
-  "specs.ProviderJoinConfigSpec": { config?: Schemas["specs.JoinConfig"]; joinToken: string };
+  "specs.ProviderJoinConfigSpec": { config?: Schemas["specs.JoinConfig"]; joinToken: string; hasJoinedWithCa: boolean };
   "specs.PublicKeyLastActiveSpec": { lastUsed?: string };
   "specs.PublicKeySpec": { publicKey: string; scopes: string[]; expiration?: string; confirmed: boolean; identity?: Schemas["specs.Identity"]; role: string; type: "UNKNOWN" | "PGP" | "PLAIN"; bearer?: Schemas["batuta.BearerToken"] };
   "specs.QuirksSpec": { supportsUnifiedInstaller: boolean; supportsFactoryTalosctl: boolean; supportsEmbeddedConfig: boolean };
