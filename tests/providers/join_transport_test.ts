@@ -67,7 +67,7 @@ providerTest("a provider whose SDK drops the join CA works after one command", a
   ok(advice, created);
   await until("provider status lab", /has not joined yet/);
   match(await ctl(`${advice} --yes`), /join token[^]*unencrypted[^]*Replaces 1 machine request/);
-  await until("cluster list", /prod .* 1\/1/);
+  await until("machine list", /prod +control-plane +ready/);
   await within(DEADLINE_MS, "the first machine is destroyed", () => cloud.machines.size === 1);
   strictEqual(cloud.made, 2);
   for (const machine of cloud.machines.values()) match(machine.config ?? "", /apiUrl: https:/);
