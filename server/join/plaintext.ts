@@ -9,7 +9,8 @@
  * @module
  */
 
-import { listResources, type StateView } from "../../lib/cosi/typed.ts";
+import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { decoded, listResources, type StateView } from "../../lib/cosi/typed.ts";
 import { formatMachineApiUrl } from "../../lib/lang/config/address.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { joinsInPlaintext, withoutTls } from "../../resources/link/join_transport.ts";
@@ -21,6 +22,20 @@ import { KMSStatus } from "../../resources/encryption/kms.ts";
 import { MachineReadmission } from "../../resources/link/admission.ts";
 import { ANNOTATION_READMIT_FROM_DISK } from "../../resources/labels.ts";
 
+/** Anyone can open a connection, which must not cost the decoding of every MachineStatus. */
+const bootUrls = new WeakMap<RawResource, string>();
+
+/** The join URL with which a machine boots; empty if it is unknown. */
+function bootUrlOf(status: RawResource): string {
+  const known = bootUrls.get(status);
+  if (known !== undefined) return known;
+  const { kernelCmdline, schematic } = decoded(MachineStatus, status).spec;
+  // In maintenance mode, Talos before 1.11 reports its schematic, but not its command line.
+  const url = joinUrlOf((kernelCmdline || schematic?.raw || "").split(/[\s"']/)) ?? "";
+  bootUrls.set(status, url);
+  return url;
+}
+
 /**
  * True while a provider or a cluster selects plaintext, a machine boots with such a URL, or a locked
  * machine that the state does not know is expected back.
@@ -31,8 +46,8 @@ export function isPlaintextNeeded(
     readonly kms: Pick<Config["kms"], "recoveryKeyFiles">;
   },
 ): boolean {
-  if (listResources(state, InfraProvider).some(joinsInPlaintext)) return true;
-  if (listResources(state, Cluster).some(joinsInPlaintext)) return true;
+  if (state.snapshot(InfraProvider).some(joinsInPlaintext)) return true;
+  if (state.snapshot(Cluster).some(joinsInPlaintext)) return true;
   const isRecovering = config.kms.recoveryKeyFiles.length > 0 ||
     listResources(state, MachineReadmission)
       .some(({ metadata }) => ANNOTATION_READMIT_FROM_DISK in metadata.annotations);
@@ -41,7 +56,5 @@ export function isPlaintextNeeded(
     .filter(({ scheme }) => scheme === "https")
     .map((url) => withoutTls(plainJoinUrl(formatMachineApiUrl(url))));
   // A machine keeps its image after it has left its cluster.
-  return listResources(state, MachineStatus).some(({ spec: { kernelCmdline } }) =>
-    kernelCmdline.includes("grpc://") && urls.includes(joinUrlOf(kernelCmdline.split(/\s/)) ?? "")
-  );
+  return state.snapshot(MachineStatus).some((status) => urls.includes(bootUrlOf(status)));
 }

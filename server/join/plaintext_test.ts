@@ -37,9 +37,14 @@ Deno.test("isPlaintextNeeded() holds while it is selected, or a machine's image 
       ["grpc://batuta.example.org:8090?grpc_tunnel=true", true],
     ] as const
   ) {
-    const spec = { kernelCmdline: `console=tty0 siderolink.api=${url}` };
-    await putResource(state, MachineStatus, { id: "machine", spec });
-    strictEqual(isPlaintextNeeded(state, CONFIG), isNeeded, url);
+    const raw = `customization:\n  extraKernelArgs:\n    - siderolink.api=${url}\n`;
+    // A wiped machine with Talos 1.10 reports only its schematic.
+    for (
+      const spec of [{ kernelCmdline: `quiet siderolink.api=${url}` }, { schematic: { raw } }]
+    ) {
+      await putResource(state, MachineStatus, { id: "machine", spec });
+      strictEqual(isPlaintextNeeded(state, CONFIG), isNeeded, JSON.stringify(spec));
+    }
   }
 });
 
