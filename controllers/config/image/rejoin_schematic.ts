@@ -14,6 +14,7 @@ import { isDeepStrictEqual } from "node:util";
 import { codeOf } from "../../../lib/base/errors.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import { withoutJoinDocuments } from "../../../talos/config/adoption/join_documents.ts";
+import { withoutTls } from "../../../resources/link/join_transport.ts";
 import { argumentName } from "../../../resources/talos/kernel_arguments.ts";
 import {
   changeEmbeddedConfig,
@@ -68,6 +69,14 @@ function withArguments(text: string, joinArgs: readonly string[]): string | unde
 export function namesOtherServer(text: string, joinArgs: readonly string[]): boolean {
   return isOtherServer(joinUrlOf(schematicParts(text).args), joinArgs) ||
     embedsOtherServer(text, joinArgs);
+}
+
+/** Whether a schematic has the join URL without TLS, and the server's kernel arguments with it. */
+export function omitsTls(text: string, joinArgs: readonly string[]): boolean {
+  const wanted = joinUrlOf(joinArgs);
+  if (!wanted?.startsWith("https:") || !text.includes("grpc://")) return false;
+  return joinUrlOf(schematicParts(text).args)?.split("?", 1)[0] ===
+    withoutTls(wanted).split("?", 1)[0];
 }
 
 /** Whether the server's kernel arguments have a join CA that a schematic lacks. */

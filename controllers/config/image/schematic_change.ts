@@ -26,6 +26,7 @@ import {
   differsOnlyInJoinToken,
   namesOtherServer,
   omitsJoinCa,
+  omitsTls,
   rejoinSchematic,
   withoutJoinToken,
 } from "./rejoin_schematic.ts";
@@ -133,14 +134,15 @@ export async function findSchematic(
 }
 
 /** Whether the settings only describe the image that the machine joined with, and still runs. */
-function asksForOriginal({ running, original, requested, isMoved }: SchematicQuestion): boolean {
+function asksForOriginal(question: SchematicQuestion): boolean {
+  const { running, original, requested, isMoved, joinArgs } = question;
   const { extensions, args, overlay, schematic = original, joinUrl } = requested;
   if (!running.isCurrent || schematic !== running.id || joinUrl !== undefined || isMoved) {
     return false;
   }
   // Without its text, only the extensions of an image are known.
   const { text = "" } = running;
-  if (text === "" && (args ?? overlay) !== undefined) return false;
+  if (text === "" && (args ?? overlay) !== undefined || omitsTls(text, joinArgs)) return false;
   const parts = schematicParts(text);
   const present = text === "" ? running.extensions ?? [] : [...new Set(parts.extensions)];
   const hasExtensions = extensions === undefined || extensions.length === present.length &&
@@ -205,7 +207,7 @@ async function ask(
   // The next upgrade removes a join token and adds the join arguments. Neither causes a reboot.
   const isRunning = (text: string): boolean =>
     running.isCurrent && runningText !== undefined && (differsOnlyInJoinToken(text, runningText) ||
-      requested.joinUrl === undefined && !question.isMoved &&
+      requested.joinUrl === undefined && !question.isMoved && !omitsTls(runningText, joinArgs) &&
         differsOnlyInJoinToken(text, rejoinSchematic(runningText, joinArgs) ?? runningText));
   const unchanged = async (): Promise<SchematicAnswer> => ({
     id: question.isMoved && source !== "" ? await upload(source) : sourceId,

@@ -60,6 +60,16 @@ Deno.test("the join arguments alone cause no reboot, unless a user asks for them
   match((await answerTo({ ...DECLARED, joinUrl: "new" })).text, /siderolink\.api/);
 });
 
+Deno.test("an image without TLS is replaced when its cluster no longer selects that", async () => {
+  const running = { text: BOARD.replace('"quiet"', `$&,"${JOIN}"`) };
+  const secure = JOIN.replace("grpc:", "https:");
+  const { text } = await answerTo(DECLARED, running, { joinArgs: [secure] });
+  deepStrictEqual(schematicParts(text).args, ["net.ifnames=0", "quiet", secure]);
+  // A former join URL has another host or port.
+  const joinArgs = [secure.replace("8090", "8091")];
+  deepStrictEqual((await answerTo(DECLARED, running, { joinArgs })).text, "board");
+});
+
 Deno.test("the next upgrade has the declared settings and the join arguments", async () => {
   const behind = { hasVersion: false, isCurrent: false };
   const { text } = await answerTo(DECLARED, behind, { known: "board" });

@@ -52,7 +52,7 @@ import {
   type SchematicQuestion,
 } from "./schematic_change.ts";
 import { type MakeSchematic, makeSchematic } from "./first_schematic.ts";
-import { rejoinSchematic, withoutJoinToken } from "./rejoin_schematic.ts";
+import { omitsTls, rejoinSchematic, withoutJoinToken } from "./rejoin_schematic.ts";
 import { RUNNING_IMAGE, type RunningImage, takesImageArguments } from "./running_image.ts";
 import { type SchematicHistory, schematicHistory } from "./schematic_history.ts";
 import { missingFrom, siteArgumentsOf } from "./site_arguments.ts";
@@ -339,13 +339,15 @@ export function planSchematicConfiguration(
   // An installed machine with another version is upgraded anyway, and loses its join token then.
   const losesToken = running !== undefined && withoutJoinToken(running) !== running &&
     !runsClusterVersion(facts);
-  if (isInstalled && !losesToken) return decided(fullId);
+  const serverArgs = joinConfig?.spec.config?.kernelArgs ?? [];
+  // Only its former cluster had selected the join URL without TLS.
+  const gainsTls = running !== undefined && omitsTls(running, serverArgs);
+  if (isInstalled && !losesToken && !gainsTls) return decided(fullId);
   const minor = talosMinor(talosVersion);
   const isCopied = minor >= 0 && minor < FIRST_MINOR_WITH.imageArguments;
   if (isCopied || !namesSchematic(template)) {
     return decided(fullId, "");
   }
-  const serverArgs = joinConfig?.spec.config?.kernelArgs ?? [];
   if (serverArgs.length === 0) {
     return wait(ClusterReason.WaitingForDependency("the machine's join configuration"));
   }

@@ -196,6 +196,16 @@ const INSTALLED = {
   hardware: { blockdevices: [{ devPath: "/dev/sda", systemDisk: true }] },
 };
 
+Deno.test("planSchematicConfiguration() replaces an image without TLS from a former cluster", () => {
+  const kernelArgs = [SERVER_ARG.replace("grpc:", "https:")];
+  const decision = plan({
+    status: fakeResource(MachineStatus, ID, { ...INSTALLED, schematic: { fullId: RUNNING } }),
+    joinConfig: fakeResource(MachineJoinConfig, ID, { config: { kernelArgs } }),
+    running: `customization: {extraKernelArgs: ["${SERVER_ARG}"]}`,
+  });
+  deepStrictEqual(decision.kind === "write" && decision.action?.joinArgs, kernelArgs);
+});
+
 const BOARD = `overlay: {name: rpi_generic, image: a}
 customization:
   extraKernelArgs: [quiet, "${KERNEL_ARGS[0]}"]

@@ -2,6 +2,8 @@
 
 /** Warns of tokens that will travel unencrypted, and of a provider whose machines may not join. @module */
 
+import { omitsTls } from "../../../controllers/config/image/rejoin_schematic.ts";
+import { systemDiskOf } from "../../../controllers/config/install/installation_plan.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -13,7 +15,8 @@ import {
   joinTransportOf,
   PROVIDER_EXPOSURE,
 } from "../../../resources/link/join_transport.ts";
-import { MachineClass } from "../../../resources/machine/machine.ts";
+import { MachineJoinConfig } from "../../../resources/link/join_config.ts";
+import { MachineClass, MachineStatus } from "../../../resources/machine/machine.ts";
 import { InfraMachineRegistration } from "../../../resources/provider/infra_machine.ts";
 import {
   InfraProvider,
@@ -25,6 +28,16 @@ import { changesToTypes, counted, type Effect, type PreviewContext } from "./con
 /** The warnings for changes of providers, clusters, and whatever orders machines. */
 export function predictJoinTransport(context: PreviewContext): Effect[] {
   return [...warnOfSwitches(context), ...warnOfProviders(context)];
+}
+
+/** Whether a free machine has an image without TLS, which the cluster that it joins replaces. */
+export function regainsTls(state: StateView, machine: string, cluster: string): boolean {
+  const status = peekResource(state, MachineStatus, machine);
+  if (!systemDiskOf(status) || joinsInPlaintext(peekResource(state, Cluster, cluster))) {
+    return false;
+  }
+  const joinArgs = peekResource(state, MachineJoinConfig, machine)?.spec.config?.kernelArgs ?? [];
+  return omitsTls(status?.spec.schematic?.raw ?? "", joinArgs);
 }
 
 function warnOfSwitches(context: PreviewContext): Effect[] {

@@ -43,6 +43,7 @@ import { MachineClass, MachineStatus } from "../../../resources/machine/machine.
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import type { Configs } from "./configs.ts";
+import { regainsTls } from "./join_transport.ts";
 import { relabel } from "./relabelling.ts";
 import {
   changesToTypes,
@@ -242,7 +243,10 @@ async function arrivals(
     const place = address === undefined || ids.length > MAX_ADDRESSES ? "" : ` at ${address}`;
     outcomes.push({
       how: LABEL_INSTALLED in labels
-        ? "configures the existing Talos installation"
+        ? "configures the existing Talos installation" +
+          (regainsTls(after, id, cluster)
+            ? ", and reboots it into an image that joins with TLS"
+            : "")
         : `installs Talos, which overwrites ${
           choice?.disk ? describeDisk(choice.disk) : "a disk"
         }${place}, and reboots`,
