@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
+import { CA, JOIN_URL } from "../../controllers/config/image/testing.ts";
 import type { MachineId } from "../../lib/base/ids.ts";
 import { Secret } from "../../lib/base/redact.ts";
 import { type StateCore } from "../../lib/cosi/state/core.ts";
@@ -14,7 +15,7 @@ import { ID, join, startFixture } from "./testing_join.ts";
 
 /** The token in the join configuration that clients get for these labels. */
 async function labeledToken(state: StateCore, machineLabels: Record<string, string>) {
-  const spec = { machineApiAdvertisedUrl: "https://a.example.org", eventsPort: 1, logsPort: 2 };
+  const spec = { machineApiAdvertisedUrl: JOIN_URL, joinCa: CA, eventsPort: 1, logsPort: 2 };
   await putResource(state, SiderolinkAPIConfig, { id: "a", spec });
   const request = { joinToken: "join", useGrpcTunnel: false, machineLabels };
   const [argument = ""] = joinConfigOf(state, request, 0).kernelArgs;
@@ -46,5 +47,7 @@ Deno.test("a token's labels do not replace a user's, and must be usable", async 
   deepStrictEqual(peekResource(state, MachineLabel, ID)?.metadata.labels, { rack: "b" });
   await rejects(labeledToken(state, { "omni.sidero.dev/cluster": "a" }), /reserved/);
   await rejects(labeledToken(state, { rack: "a,b" }), /"rack" must not contain/);
+  // The token itself is short enough, but would push the join CA off the command line.
+  await rejects(labeledToken(state, { rack: "a".repeat(600) }), /room for 1700; use fewer/);
   await rejects(labeledToken(state, { rack: "a".repeat(700) }), /fewer or shorter labels/);
 });

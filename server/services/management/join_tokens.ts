@@ -30,6 +30,7 @@ import { defaultToken } from "../../join/tokens.ts";
 import { joinConfigWithSite, publicSite } from "../../seed/site_media.ts";
 import { encodeToken } from "../../seed/tokens.ts";
 import { encodeJoinToken, MAX_LABELED_TOKEN_LENGTH } from "../../../talos/config/join_token.ts";
+import { describeExcessLength } from "../../../resources/talos/kernel_arguments.ts";
 import { tokenLabelsProblem } from "../../../resources/link/token_labels.ts";
 
 export interface JoinTokenOptions {
@@ -138,17 +139,20 @@ export function joinConfigOf(
   if (api === undefined) {
     throw new CodedError("unavailable", `${doing}: the server is still starting`);
   }
-  return {
-    token,
-    ...makeJoinConfig({
-      apiUrl: api.machineApiAdvertisedUrl,
-      ca: api.joinCa,
-      joinToken: withLabels(token, machineLabels),
-      useGrpcTunnel,
-      eventSinkPort: api.eventsPort,
-      logServerPort: api.logsPort,
-    }),
-  };
+  const presented = withLabels(token, machineLabels);
+  const join = makeJoinConfig({
+    apiUrl: api.machineApiAdvertisedUrl,
+    ca: api.joinCa,
+    joinToken: presented,
+    useGrpcTunnel,
+    eventSinkPort: api.eventsPort,
+    logServerPort: api.logsPort,
+  });
+  // The join CA comes last, so a bootloader would drop it.
+  const excess = presented !== token &&
+    describeExcessLength(joinConfigWithSite(join, publicSite(state)).kernelArgs);
+  if (!excess) return { token, ...join };
+  throw new CodedError("invalidArgument", `${doing}: ${excess}; use fewer or shorter labels`);
 }
 
 /** Signs labels with a join token. Without labels, the result is the token itself. */
@@ -156,8 +160,8 @@ function withLabels(secret: string, labels: Readonly<Record<string, string>>): s
   if (Object.keys(labels).length === 0) return secret;
   const token = encodeJoinToken({ secret, version: "3", labels });
   const problem = token.length > MAX_LABELED_TOKEN_LENGTH
-    ? `the labels make the token ${token.length} characters long, and a kernel command line has ` +
-      `room for ${MAX_LABELED_TOKEN_LENGTH}; use fewer or shorter labels`
+    ? `the labels make the token ${token.length} characters long, and it may have ` +
+      `${MAX_LABELED_TOKEN_LENGTH}; use fewer or shorter labels`
     : tokenLabelsProblem(labels);
   if (problem === undefined) return token;
   throw new CodedError("invalidArgument", `Cannot make a join configuration: ${problem}`);
