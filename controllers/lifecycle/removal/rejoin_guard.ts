@@ -2,9 +2,10 @@
 
 /** Decides what a removal does with a machine that could not join again after its wipe. @module */
 
-import { derived, one, quiet } from "../../../lib/cosi/inputs.ts";
+import { derived, every, one, quiet } from "../../../lib/cosi/inputs.ts";
 import { LABEL_MACHINE_REQUEST_SET, LABEL_STATIC_MACHINE } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
+import { MachineRequestSet } from "../../../resources/provider/machine_request.ts";
 import { LACKS_JOIN_CA } from "../../config/image/boot_join_ca.ts";
 
 /**
@@ -12,12 +13,17 @@ import { LACKS_JOIN_CA } from "../../config/image/boot_join_ca.ts";
  * but its provider destroys it or boots it from the network. Absent if nothing keeps it away.
  */
 export const REJOIN_FAULT = derived(
-  { lacksCa: LACKS_JOIN_CA, status: quiet(one(MachineStatus)) },
-  ({ lacksCa, status }): "lost" | "provided" | undefined => {
+  {
+    lacksCa: LACKS_JOIN_CA,
+    status: quiet(one(MachineStatus)),
+    sets: quiet(every(MachineRequestSet)),
+  },
+  ({ lacksCa, status, sets }): "lost" | "provided" | undefined => {
     if (!lacksCa || status === undefined || status.spec.maintenance) return undefined;
     const { labels } = status.metadata;
-    return LABEL_MACHINE_REQUEST_SET in labels || LABEL_STATIC_MACHINE in labels
-      ? "provided"
-      : "lost";
+    const madeFor = labels[LABEL_MACHINE_REQUEST_SET];
+    // A request set that no machine set owns keeps its machines for the next cluster.
+    const isKept = sets.some(({ metadata }) => metadata.id === madeFor && metadata.owner === "");
+    return madeFor !== undefined && !isKept || LABEL_STATIC_MACHINE in labels ? "provided" : "lost";
   },
 );

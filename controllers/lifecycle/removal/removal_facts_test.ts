@@ -21,6 +21,7 @@ import { memberOf } from "./leave_etcd.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ANNOTATION_MAY_DRAIN, LABEL_MACHINE_REQUEST_SET } from "../../../resources/labels.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { MachineRequestSet } from "../../../resources/provider/machine_request.ts";
 import { SiderolinkAPIConfig } from "../../../resources/link/join_config.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { TalosKernelCmdline } from "../../../resources/talos_cache/runtime.ts";
@@ -182,6 +183,10 @@ Deno.test("a machine that could not join again is held before it leaves etcd or 
   strictEqual(await refusalOf("w", RemovalStep.RESET), undefined);
   const labels = { [LABEL_MACHINE_REQUEST_SET]: "vms" };
   world.edit(MachineStatus, "a", { labels });
+  // A request set that a user has created keeps its machines.
+  world.put(MachineRequestSet, "vms", {});
+  strictEqual(await refusalOf("a", RemovalStep.RESET), "MachineCannotRejoin");
+  world.edit(MachineRequestSet, "vms", { owner: "a controller" });
   const { check, mayStayAway } = await gather(world, "a", RemovalStep.RESET);
   deepStrictEqual([check.refusal, mayStayAway], [undefined, true]);
 });

@@ -138,15 +138,15 @@ function createStore(planes: string) {
     stored.set(type, (stored.get(type) ?? new Map()).set(id, merged));
     return resource;
   };
-  /** Changes the phase of a resource, or adds labels. The next `put` undoes that. */
+  /** Changes the phase or owner of a resource, or adds labels. The next `put` undoes that. */
   const edit = (
     type: ResourceType,
     id: string,
-    { phase = "running", labels }: Partial<Metadata>,
+    { phase = "running", owner = "", labels }: Partial<Metadata>,
   ) => {
     const { metadata, spec } = stored.get(type)?.get(id) ?? put(type, id, {});
     stored.get(type)?.set(id, {
-      metadata: { ...metadata, phase, labels: { ...metadata.labels, ...labels } },
+      metadata: { ...metadata, phase, owner, labels: { ...metadata.labels, ...labels } },
       spec,
     });
   };
