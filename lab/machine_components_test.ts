@@ -146,7 +146,7 @@ Deno.test("HealthCheck without discovery needs the Kubernetes API or a list of n
 Deno.test("machine.files are written only at boot", () =>
   withControlPlanes({}, async ({ first, until }) => {
     const file = { path: "/var/motd", content: "hello", op: "create", permissions: 0o644 };
-    assert.equal(first.machine.files.size, 0);
+    assert.deepEqual([...first.machine.files.keys()], ["/proc/cmdline"]);
     const { bootId } = first.machine;
     await first.apply({ machine: { files: [file] } });
     await until(() => first.machine.files.get(file.path) === file.content);
