@@ -16,12 +16,17 @@ Deno.test("only the known controllers read lists that are filtered or copied on 
       .map((type) => `${name} ${type.split(".")[0]}`)
   );
   const ofInventory = [
+    "config.ClusterMachineConfigController",
     "config.ClusterMachineConfigStatusController",
     "config.MachineInstallationController",
     "config.SchematicConfigurationController",
+    "incident.AppliedPatchesController",
+    "incident.ConfigRollbackController",
     "machine.MachineStatusController",
+    "rollout.MachineRolloutStatusController",
     "upgrade.MachineUpgradeController",
     "upgrade.MaintenanceTaskController",
+    "upgrade.StagedUpgradeController",
   ].flatMap((name) => [`${name} BlockDevices`, `${name} DiscoveredVolumes`]);
   // The risk check asks only which addresses come from DHCP.
   const ofRisks = [
