@@ -61,6 +61,7 @@ const ACCEPTED: Readonly<Record<string, RegExp>> = {
   "provider delete unused": /remove provider/,
   "provider power-cycle spare-2": /cut the power/,
   "provider reject spare-2": /not to manage/,
+  "provider set unused --join-transport plaintext": /unencrypted/,
   "provider uncordon spare-2": /again/,
 };
 
