@@ -75,6 +75,6 @@ Deno.test({
     await ann.answer(await talosctl.prints(CONFIRM_URL));
     const { code, out, errors } = await talosctl.ended;
     strictEqual(code, 0, errors);
-    match(out, /Server:.*v1\.12\.11/s);
+    match(out, /Server:.*v1\.15\.0/s);
   },
 });
