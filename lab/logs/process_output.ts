@@ -40,6 +40,7 @@ export function startOutput(program: Program, version: string, nowMs: number): s
 export function exitOutput(program: Program, error: string, nowMs: number): string {
   if (error.startsWith("exec ")) return error;
   if (program === "etcd") {
+    // deno-lint-ignore batuta/no-message-matching -- Go's flag package words these errors of etcd
     if (/^(?:flag|invalid value) /.test(error)) return `${error}\n${ETCD_USAGE}`;
     const fields = { caller: "etcdmain/etcd.go:183", msg: "discovery failed", error };
     return JSON.stringify({ level: "fatal", ts: new Date(nowMs), ...fields });
