@@ -26,7 +26,7 @@ const NOT_COMPARED = {
     ...["set", "move", "install", "upgrade", "revoke", "reset-token"].map((verb) =>
       `machine ${verb}`
     ),
-    ...["cordon", "uncordon", "power-cycle"].map((verb) => `provider ${verb}`),
+    ...["cordon", "uncordon", "power-cycle", "set"].map((verb) => `provider ${verb}`),
     ...["template delete", "backup restore", "site apply", "address update-images"],
   ],
   "the page plans the same writes as in other rows": ["apply", "edit", "template sync"],
