@@ -786,7 +786,7 @@ export interface Schemas {
   "batuta.DeleteSecretReply": Record<string, never>;
   "batuta.DeleteSecretRequest": { cluster: string; name: string };
   "batuta.DeletedClusterSpec": { cluster: string; deleted?: string; expires?: string; backups: Schemas["batuta.DeletedClusterSpec.Backup"][]; error: string };
-  "batuta.DeletedClusterSpec.Backup": { snapshot: string; createdAt?: string; size: string };
+  "batuta.DeletedClusterSpec.Backup": { snapshot: string; createdAt?: string; size: string; isSafetyCopy: boolean };
   "batuta.DetachReport": { blockers: string[]; notes: string[] };
   "batuta.DetachedMachineSpec": { cluster: string };
   "batuta.DiskContent": { kind: "DATA" | "EMPTY" | "OPERATING_SYSTEM"; summary: string; formats: string[]; isArrayOfPartitions: boolean };
@@ -803,9 +803,9 @@ export interface Schemas {
   "batuta.EtcdDefragmentationRun": { isRequested: boolean; now: boolean; done: string[]; machine: string; since?: string; reason: string; compaction: "ETCD_COMPACTION_NOT_TRIED" | "ETCD_COMPACTION_DONE" | "ETCD_COMPACTION_UNCHANGED" | "ETCD_COMPACTION_FAILED"; respectedPauses: string[] };
   "batuta.EtcdDefragmentationSpec": { request: string; now: boolean; cancel: boolean };
   "batuta.EtcdDefragmentationStatusSpec": { request: string; run?: Schemas["batuta.EtcdDefragmentationRun"]; results: Schemas["batuta.EtcdDefragmentationResult"][]; finished?: string; error: string; hasDisarmed: boolean; compactionError: string };
-  "batuta.EtcdRecoveryAnswer": { request: string; problems: string[]; findings: string[]; steps: string[] };
-  "batuta.EtcdRecoverySpec": { request: string; snapshot: string; source: string; without: string[]; dryRun: boolean; noCopy: boolean };
-  "batuta.EtcdRecoveryStatusSpec": { answer?: Schemas["batuta.EtcdRecoveryAnswer"]; phase: "NONE" | "SAVING" | "WIPING" | "RESTORING" | "JOINING" | "DONE" | "ABANDONED"; reason: string; started?: string; snapshot: string; source: string; saved: string; first: string; stale: string[]; staleMembers: string[]; without: string[]; missedKubelets: string[]; earlierSaved: string[]; admitted: string; stepStarted?: string };
+  "batuta.EtcdRecoveryAnswer": { request: string; problems: string[]; findings: string[]; steps: string[]; isRunning: boolean };
+  "batuta.EtcdRecoverySpec": { request: string; snapshot: string; source: string; without: string[]; dryRun: boolean; noCopy: boolean; isLatest: boolean; restart: boolean };
+  "batuta.EtcdRecoveryStatusSpec": { answer?: Schemas["batuta.EtcdRecoveryAnswer"]; phase: "NONE" | "SAVING" | "WIPING" | "RESTORING" | "JOINING" | "DONE" | "ABANDONED"; reason: string; started?: string; snapshot: string; source: string; saved: string; first: string; stale: string[]; staleMembers: string[]; without: string[]; missedKubelets: string[]; earlierSaved: string[]; admitted: string; stepStarted?: string; isLatest: boolean };
   "batuta.EtcdRosterMember": { id: string; hostname: string; isLearner: boolean; machine: string; machineSince?: string; straySince?: string; reason: string; peerUrls: string[] };
   "batuta.EtcdRosterSpec": { members: Schemas["batuta.EtcdRosterMember"][]; error: string; removed: string[] };
   "batuta.EventList": { events: Schemas["batuta.HistoryEvent"][]; nextPageToken: string };
@@ -1266,7 +1266,7 @@ export interface Schemas {
   "specs.EtcdBackupOverallStatusSpec": { configurationName: string; configurationError: string; lastBackupStatus?: Schemas["specs.EtcdBackupStatusSpec"] };
   "specs.EtcdBackupS3ConfSpec": { bucket: string; region: string; endpoint: string; accessKeyId: string; secretAccessKey: string; sessionToken: string };
   "specs.EtcdBackupSettings": { tickInterval?: string; minInterval?: string; maxInterval?: string; defaultInterval?: string; preferS3: boolean };
-  "specs.EtcdBackupSpec": { createdAt?: string; snapshot: string; size: string; listError: string };
+  "specs.EtcdBackupSpec": { createdAt?: string; snapshot: string; size: string; listError: string; isSafetyCopy: boolean };
   "specs.EtcdBackupStatusSpec": { status: "Unknown" | "Ok" | "Error" | "Running"; error: string; lastBackupTime?: string; lastBackupAttempt?: string; location: string; defaultInterval?: string; isScheduled: boolean };
   "specs.EtcdBackupStoreStatusSpec": { configurationName: string; configurationError: string };
   "specs.EtcdManualBackupSpec": { backupAt?: string };

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/recovery.proto.
  */
 export const file_batuta_recovery: GenFile = /*@__PURE__*/
-  fileDesc("ChViYXR1dGEvcmVjb3ZlcnkucHJvdG8SBmJhdHV0YSJ4ChBFdGNkUmVjb3ZlcnlTcGVjEg8KB3JlcXVlc3QYASABKAkSEAoIc25hcHNob3QYAiABKAkSDgoGc291cmNlGAMgASgJEg8KB3dpdGhvdXQYBCADKAkSDwoHZHJ5X3J1bhgFIAEoCBIPCgdub19jb3B5GAYgASgIIlgKEkV0Y2RSZWNvdmVyeUFuc3dlchIPCgdyZXF1ZXN0GAEgASgJEhAKCHByb2JsZW1zGAIgAygJEhAKCGZpbmRpbmdzGAMgAygJEg0KBXN0ZXBzGAQgAygJIoEEChZFdGNkUmVjb3ZlcnlTdGF0dXNTcGVjEioKBmFuc3dlchgBIAEoCzIaLmJhdHV0YS5FdGNkUmVjb3ZlcnlBbnN3ZXISMwoFcGhhc2UYAiABKA4yJC5iYXR1dGEuRXRjZFJlY292ZXJ5U3RhdHVzU3BlYy5QaGFzZRIOCgZyZWFzb24YAyABKAkSKwoHc3RhcnRlZBgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIc25hcHNob3QYBSABKAkSDgoGc291cmNlGAYgASgJEg0KBXNhdmVkGAcgASgJEg0KBWZpcnN0GAggASgJEg0KBXN0YWxlGAkgAygJEhUKDXN0YWxlX21lbWJlcnMYCiADKAQSDwoHd2l0aG91dBgLIAMoCRIXCg9taXNzZWRfa3ViZWxldHMYDCADKAkSFQoNZWFybGllcl9zYXZlZBgNIAMoCRIQCghhZG1pdHRlZBgOIAEoCRIwCgxzdGVwX3N0YXJ0ZWQYDyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIl4KBVBoYXNlEggKBE5PTkUQABIKCgZTQVZJTkcQARIKCgZXSVBJTkcQAhINCglSRVNUT1JJTkcQAxILCgdKT0lOSU5HEAQSCAoERE9ORRAFEg0KCUFCQU5ET05FRBAGYgZwcm90bzM", [file_google_protobuf_timestamp]);
+  fileDesc("ChViYXR1dGEvcmVjb3ZlcnkucHJvdG8SBmJhdHV0YSKcAQoQRXRjZFJlY292ZXJ5U3BlYxIPCgdyZXF1ZXN0GAEgASgJEhAKCHNuYXBzaG90GAIgASgJEg4KBnNvdXJjZRgDIAEoCRIPCgd3aXRob3V0GAQgAygJEg8KB2RyeV9ydW4YBSABKAgSDwoHbm9fY29weRgGIAEoCBIRCglpc19sYXRlc3QYByABKAgSDwoHcmVzdGFydBgIIAEoCCJsChJFdGNkUmVjb3ZlcnlBbnN3ZXISDwoHcmVxdWVzdBgBIAEoCRIQCghwcm9ibGVtcxgCIAMoCRIQCghmaW5kaW5ncxgDIAMoCRINCgVzdGVwcxgEIAMoCRISCgppc19ydW5uaW5nGAUgASgIIpQEChZFdGNkUmVjb3ZlcnlTdGF0dXNTcGVjEioKBmFuc3dlchgBIAEoCzIaLmJhdHV0YS5FdGNkUmVjb3ZlcnlBbnN3ZXISMwoFcGhhc2UYAiABKA4yJC5iYXR1dGEuRXRjZFJlY292ZXJ5U3RhdHVzU3BlYy5QaGFzZRIOCgZyZWFzb24YAyABKAkSKwoHc3RhcnRlZBgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIc25hcHNob3QYBSABKAkSDgoGc291cmNlGAYgASgJEg0KBXNhdmVkGAcgASgJEg0KBWZpcnN0GAggASgJEg0KBXN0YWxlGAkgAygJEhUKDXN0YWxlX21lbWJlcnMYCiADKAQSDwoHd2l0aG91dBgLIAMoCRIXCg9taXNzZWRfa3ViZWxldHMYDCADKAkSFQoNZWFybGllcl9zYXZlZBgNIAMoCRIQCghhZG1pdHRlZBgOIAEoCRIwCgxzdGVwX3N0YXJ0ZWQYDyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCWlzX2xhdGVzdBgQIAEoCCJeCgVQaGFzZRIICgROT05FEAASCgoGU0FWSU5HEAESCgoGV0lQSU5HEAISDQoJUkVTVE9SSU5HEAMSCwoHSk9JTklORxAEEggKBERPTkUQBRINCglBQkFORE9ORUQQBmIGcHJvdG8z", [file_google_protobuf_timestamp]);
 
 /**
  * A request to recover the etcd of a cluster on its existing machines.
@@ -67,6 +67,20 @@ export type EtcdRecoverySpec = Message<"batuta.EtcdRecoverySpec"> & {
    * @generated from field: bool no_copy = 6;
    */
   noCopy: boolean;
+
+  /**
+   * The user has asked for the latest backup. While this restore runs, "latest" names its backup.
+   *
+   * @generated from field: bool is_latest = 7;
+   */
+  isLatest: boolean;
+
+  /**
+   * Start again if the same restore is running. Otherwise such a request changes nothing.
+   *
+   * @generated from field: bool restart = 8;
+   */
+  restart: boolean;
 };
 
 /**
@@ -107,6 +121,13 @@ export type EtcdRecoveryAnswer = Message<"batuta.EtcdRecoveryAnswer"> & {
    * @generated from field: repeated string steps = 4;
    */
   steps: string[];
+
+  /**
+   * The requested recovery is already running, so the request starts nothing.
+   *
+   * @generated from field: bool is_running = 5;
+   */
+  isRunning: boolean;
 };
 
 /**
@@ -217,6 +238,13 @@ export type EtcdRecoveryStatusSpec = Message<"batuta.EtcdRecoveryStatusSpec"> & 
    * @generated from field: google.protobuf.Timestamp step_started = 15;
    */
   stepStarted?: Timestamp | undefined;
+
+  /**
+   * The backup was requested as the latest one.
+   *
+   * @generated from field: bool is_latest = 16;
+   */
+  isLatest: boolean;
 };
 
 /**
