@@ -29,6 +29,7 @@ import { SETTINGS } from "./settings.ts";
 import { checkVersionChoice } from "./version_rules.ts";
 import { checkBackupSchedule, checkRestoreFrom } from "../backup/backup_rules.ts";
 import { checkImageSettings } from "../talos/upgrade_rules.ts";
+import { checkUnknownMembers } from "./unknown_members.ts";
 import { checkContract } from "./contract_rules.ts";
 
 type ClusterRule = Rule<typeof ClusterSpecSchema>;
@@ -168,6 +169,7 @@ export const clusterRules = defineRules({
     onWrite(checkHooks),
     checkDetach,
     checkClusterProtection,
+    onRemoval(checkUnknownMembers),
     onWrite(checkVersionChoice),
     onWrite(checkContract),
     onWrite(checkImageSources),

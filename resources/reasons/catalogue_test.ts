@@ -66,7 +66,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     UpgradeSuspected HookFailed ReplicaNotReady ProgressDeadlineExceeded
     AddressPoolExhausted HelmHookFailed MachineVariableMissing OverlayChanged
     CustomInstallerReplaced ImageArgumentsIgnored ImageLosesArguments ImageLosesExtensions
-    CommandLineTooLong JoinCaMissing MachineCannotRejoin
+    CommandLineTooLong JoinCaMissing MachineCannotRejoin MachineInUnknownCluster
     ImageLosesOverlay JoinUrlNotServed SecureBootSignerChanged UnrequestedDowngrade
     BackupLocationUnavailable ConfigLost ConfigRollbackOverdue
     DiskEncryptionUnsafe DiskKeyRefused

@@ -47,6 +47,14 @@ export const DoctorReason = defineReasons({
       command: "batuta ctl cluster upgrade <cluster> --talos VERSION",
     },
   ),
+  MachineInUnknownCluster: finding(
+    "A machine runs in a cluster that was created after the server's backup, or was deleted without it. The server can neither use nor wipe it.",
+    {
+      description:
+        "Adopt its cluster, if that still runs and you have its talosconfig. Otherwise erase the machine's disk, and boot it from installation media.",
+      loss: { loss: "disk", loses: "the data on the machine, if you erase it" },
+    },
+  ),
   NotificationTargetMissing: finding(
     "The server sends no notifications of outages, failed backups or expiring certificates.",
     {

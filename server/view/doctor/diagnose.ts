@@ -43,6 +43,8 @@ import { OrphanedAccess } from "../../../resources/auth/orphaned_access.ts";
 import { checkSelectors } from "./selector_check.ts";
 import { checkIgnoredResources } from "./ignored_check.ts";
 import { checkJoinCa } from "./join_ca_check.ts";
+import { checkUnknownClusters } from "./unknown_cluster_check.ts";
+import { MachineRestoreCheck } from "../../../resources/backup/restore_check.ts";
 
 /** The checks of the server, each with the type that the caller must be able to read. */
 const SERVER_CHECKS = [
@@ -50,6 +52,7 @@ const SERVER_CHECKS = [
   ["notification targets", NotificationTarget, checkNotifications],
   ["recovery keys", EtcdBackupS3Config, checkRecoveryKeys],
   ["orphaned access rules", OrphanedAccess, checkOrphans],
+  ["machines of unknown clusters", MachineRestoreCheck, checkUnknownClusters],
 ] as const;
 
 /** A check that the caller's role does not allow is named, and never counts as passed. */

@@ -58,6 +58,7 @@ import {
 import { faultTolerance } from "../../../controllers/safety/etcd/quorum.ts";
 import { findMainAddress } from "../../../resources/machine/machine_names.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { predictForeignNodes } from "./foreign_nodes.ts";
 import { predictForcedRemovals } from "./forced_removals.ts";
 import { predictUnprotectedRemovals } from "./unprotected.ts";
 import { predictMoves } from "./moves.ts";
@@ -92,6 +93,7 @@ export async function predictMembershipEffects(
     ...relabelled.predicted,
     ...predictForcedRemovals(context),
     ...predictUnprotectedRemovals(context),
+    ...predictForeignNodes(context),
   ];
   for (const set of changedSets(context, relabelled.sets)) {
     await context.pause();
@@ -104,6 +106,8 @@ export async function predictMembershipEffects(
     const kept = members.filter(({ id, node }) =>
       coming.has(id) && isRemovalCancelable(node.metadata)
     ).map(({ id }) => id);
+    // The end of a set also wipes the machines whose removal was waiting.
+    const leaving = members.filter(({ id }) => isGone ? !moved.has(id) : going.has(id));
     const all = [
       {
         machines: kept,
@@ -111,7 +115,7 @@ export async function predictMembershipEffects(
         text: `Cancels the removal of ${counted(kept)} from ${set.metadata.id}.`,
       },
       ...await arrivals(context, configs, set, [...coming.difference(new Set(kept))]),
-      ...departures(context, set, members.filter(({ id }) => going.has(id)), isGone),
+      ...departures(context, set, leaving, isGone),
       ...resizing,
       ...isControlPlane(set.metadata) && !isDetaching(before.peek(ref)?.metadata)
         ? etcdWords(were.size, isGone ? 0 : Math.max(are.size, sizeOf(set)))
