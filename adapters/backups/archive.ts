@@ -21,6 +21,8 @@ import type { Store, StoredFile } from "./store.ts";
 /** A backup file in a backup location. */
 export interface StoredBackup extends StoredFile {
   readonly createdMs: number;
+  /** It has the data that a restore replaced, which may be damaged. */
+  readonly isSafetyCopy?: boolean;
 }
 
 /** The UUID and backup encryption key of a cluster. */
@@ -36,6 +38,7 @@ export interface NewBackup
   readonly check?: (content: Chunks) => Promise<unknown>;
   /** A scheduled backup fails rather than use the last free space of a disk. */
   readonly isScheduled?: boolean;
+  readonly isSafetyCopy?: boolean;
 }
 
 /** Backups, newest first. With an `error`, those of a location are missing. */
@@ -86,6 +89,12 @@ export interface ArchiveOptions {
  * A backup name is the negated timestamp, so an alphabetical listing has the newest backup first.
  */
 const NAME = /^(F{7}[0-9A-F]{9})\.snapshot$/;
+
+/**
+ * A file with this suffix after a backup's name marks a safety copy. A listing shows it without a
+ * read, and it outlives the cluster and the server's state.
+ */
+const COPY_MARK = ".safety-copy";
 
 /** Talos sends a snapshot in messages of 1 KiB. They are joined, because each chunk costs CPU. */
 const BLOCK_BYTES = 128 * 1024;
@@ -177,17 +186,21 @@ function pathOf(uuid: string, name: string): string {
   throw new CodedError("invalidArgument", `${JSON.stringify(name)} is not a valid backup name`);
 }
 
+function oneByte(): Chunks {
+  return ReadableStream.from([Uint8Array.of(0)]);
+}
+
 async function check(store: Store, signal: AbortSignal): Promise<void> {
   // Only list: a versioned bucket would keep a copy of every test file.
   if (store.kind === "s3") return void await store.list("check", signal);
-  await store.write(".check", ReadableStream.from([Uint8Array.of(0)]), signal);
+  await store.write(".check", oneByte(), signal);
   await store.remove(".check", signal);
 }
 
 async function probe(store: Store, signal: AbortSignal): Promise<void> {
   await check(store, signal);
   if (store.kind !== "s3") return;
-  await store.write("check/probe", ReadableStream.from([Uint8Array.of(0)]), signal);
+  await store.write("check/probe", oneByte(), signal);
   // Backups also work with credentials that may not delete; the backup status then reports that old
   // backups cannot be removed.
   await store.remove("check/probe", signal).catch(() => {});
@@ -199,30 +212,57 @@ export async function listBackups(
   uuid: string,
   signal: AbortSignal,
 ): Promise<StoredBackup[]> {
-  return (await store.list(uuid, signal)).flatMap((file) => {
+  return backupsAmong(await store.list(uuid, signal));
+}
+
+function backupsAmong(files: readonly StoredFile[]): StoredBackup[] {
+  const marked = markedAmong(files);
+  return files.flatMap((file) => {
     const digits = NAME.exec(file.name)?.[1];
-    return digits ? [{ ...file, createdMs: Number(2n ** 64n - BigInt(`0x${digits}`)) * 1000 }] : [];
+    if (digits === undefined) return [];
+    const createdMs = Number(2n ** 64n - BigInt(`0x${digits}`)) * 1000;
+    return [{ ...file, createdMs, ...marked.has(file.name) && { isSafetyCopy: true } }];
   }).sort((a, b) => b.createdMs - a.createdMs);
+}
+
+/** The backup names that have the mark of a safety copy, with or without a backup. */
+function markedAmong(files: readonly StoredFile[]): Set<string> {
+  const marks = files.filter(({ name }) => name.endsWith(COPY_MARK));
+  return new Set(
+    marks.map(({ name }) => name.slice(0, -COPY_MARK.length)).filter((name) => NAME.test(name)),
+  );
 }
 
 async function save(
   store: Store,
   owner: ClusterBackupKey,
-  { content, cluster, versions, check, isScheduled, ...payload }: NewBackup,
+  { content, cluster, versions, check, isScheduled, isSafetyCopy, ...payload }: NewBackup,
   { clock, recoveryKeys }: ArchiveOptions,
   signal: AbortSignal,
 ): ReturnType<Archive["save"]> {
   const { uuid, key } = owner;
-  const stored = await listBackups(store, uuid, signal);
+  const files = await store.list(uuid, signal);
+  const [stored, marked] = [backupsAmong(files), markedAmong(files)];
   const taken = stored.map(({ createdMs }) => createdMs);
   const nowMs = Math.floor(clock.nowMs() / 1000) * 1000;
   // Backups in quick succession get consecutive seconds. A much later one is from a wrong clock.
   let createdMs = Math.max(nowMs, (taken.find((ms) => ms < nowMs + 10_000) ?? 0) + 1000);
-  while (taken.includes(createdMs)) createdMs += 1000;
+  while (taken.includes(createdMs) || marked.has(nameOfBackup(createdMs))) createdMs += 1000;
   const name = nameOfBackup(createdMs);
   // Some S3 implementations and credentials cannot clean up interrupted uploads, and the backup
   // does not depend on the cleanup.
   await store.sweep(uuid, signal).catch(() => {});
+  for (const gone of marked.difference(new Set(stored.map(({ name }) => name)))) {
+    await store.remove(pathOf(uuid, gone) + COPY_MARK, signal).catch(() => {});
+  }
+  // The mark comes first, so that no interruption leaves a copy without it.
+  if (isSafetyCopy) {
+    await store.write(
+      pathOf(uuid, name) + COPY_MARK,
+      oneByte(),
+      signal,
+    );
+  }
   const header = { content, cluster, uuid, createdMs, versions };
   const reserve = isScheduled && RESERVES[content === "server" ? "server" : "etcd"];
   // The size of the last backup spares etcd a snapshot that would not fit.

@@ -156,3 +156,19 @@ Deno.test("a stored file of format 1 opens", async () => {
   Deno.writeFileSync(`${archive.folder}/u/${nameOfBackup(1e12)}`, Uint8Array.fromBase64(FORMAT_1));
   strictEqual((await archive.verify(OWNER, nameOfBackup(1e12), signal)).cluster, "one");
 });
+
+Deno.test("the mark of a safety copy is stored before it, and passes to no other backup", async () => {
+  using archive = openFolder();
+  const save = (isSafetyCopy: boolean, bytes: Uint8Array = fakeSnapshot(512)) =>
+    archive.save(OWNER, { ...backupOf(bytes, 512), isSafetyCopy }, signal);
+  const countFiles = (): number => [...Deno.readDirSync(`${archive.folder}/u`)].length;
+  await rejects(save(true, new Uint8Array()));
+  strictEqual(countFiles(), 1);
+  await save(false);
+  const { name } = await save(true);
+  const listed = await archive.list("u", signal);
+  deepStrictEqual(listed.map(({ isSafetyCopy }) => isSafetyCopy), [true, undefined]);
+  await archive.remove("u", name, signal);
+  await save(false);
+  strictEqual(countFiles(), 2);
+});

@@ -33,6 +33,8 @@ export const EtcdRecovery = defineResource({
       without: reader,
       dryRun: reader,
       noCopy: reader,
+      isLatest: reader,
+      restart: reader,
     },
   }),
   ephemeral: true,
@@ -61,6 +63,18 @@ export function isRecovering(status: Resource<typeof EtcdRecoveryStatus> | undef
 export function safetyCopiesOf(status: Resource<typeof EtcdRecoveryStatus> | undefined): string[] {
   const { earlierSaved = [], saved = "" } = status?.spec ?? {};
   return saved === "" ? earlierSaved : [...earlierSaved, saved];
+}
+
+/**
+ * Marks the safety copies that the status names. A backup location has no mark for those that
+ * releases up to 0.7.0 saved.
+ */
+export function markSafetyCopies<T extends { readonly name: string }>(
+  backups: readonly T[],
+  status: Resource<typeof EtcdRecoveryStatus> | undefined,
+): (T & { readonly isSafetyCopy?: boolean })[] {
+  const copies = safetyCopiesOf(status);
+  return backups.map((each) => copies.includes(each.name) ? { ...each, isSafetyCopy: true } : each);
 }
 
 /** Whether a restore has started and not ended. Unlike a lock, it lasts until all members joined. */

@@ -99,7 +99,7 @@ export const BackupReason = defineReasons({
     message: (step = "etcd is being restored") => step,
     description: "etcd is being restored from a backup. Other changes to the cluster wait.",
     outlook:
-      "Batuta continues automatically. If a step does not finish, start the etcd restore again.",
+      "Batuta continues automatically. If a step does not finish, repeat the command with `--restart`.",
   },
   EtcdRestoreWaitingForMachines: {
     severity: "blocked",
@@ -129,7 +129,7 @@ export const BackupReason = defineReasons({
     description: "Control plane machines that were left out of a restore still run the old etcd.",
     remedies: [{
       description:
-        "Connect the control planes that the restore skipped to the server, or power them off. Then restore again.",
+        "Connect the control planes that the restore skipped to the server, or power them off. Then repeat the command with `--restart`.",
       loss: { loss: "data", loses: "all writes after the backup" },
     }],
   },

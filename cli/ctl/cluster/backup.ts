@@ -67,11 +67,18 @@ export async function runClusterBackups(
   await withState(options, async (state) => {
     const id = await getCluster(state, word);
     const backups = await listBackups(state, id);
-    const data = backups.map(({ spec: { snapshot, createdAt, size } }) => (
-      { name: snapshot, cluster: id, created: timeOrNull(instantMs(createdAt)), sizeBytes: size }
+    const data = backups.map(({ spec: { snapshot, createdAt, size, isSafetyCopy } }) => (
+      {
+        name: snapshot,
+        cluster: id,
+        created: timeOrNull(instantMs(createdAt)),
+        sizeBytes: size,
+        isSafetyCopy,
+      }
     ));
-    const table = createTable(["BACKUP", "CREATED", "SIZE"], { bold: false });
-    print(options.output, data, () => data.length > 0 ? table.render(backups.map(rowOf)) : "");
+    const table = createTable(["BACKUP", "CREATED", "SIZE", "KIND"], { bold: false });
+    const rows = backups.map((backup) => [...rowOf(backup), kindOfBackup(backup.spec)]);
+    print(options.output, data, () => data.length > 0 ? table.render(rows) : "");
     if (data.length === 0 && !isData(options.output)) {
       console.error(`no backups; create one with "${sh`batuta ctl backup create ${id}`}"`);
     }
@@ -89,6 +96,11 @@ export async function listBackups(
 ): Promise<Resource<typeof EtcdBackup>[]> {
   return (await findResources(state, EtcdBackup, selectionOf({ [LABEL_CLUSTER]: cluster })))
     .sort((a, b) => instantMs(b.spec.createdAt) - instantMs(a.spec.createdAt));
+}
+
+/** The cell of the column KIND. */
+export function kindOfBackup({ isSafetyCopy }: { readonly isSafetyCopy: boolean }): string {
+  return isSafetyCopy ? "safety copy" : "backup";
 }
 
 function rowOf({ spec: { snapshot, createdAt, size } }: Resource<typeof EtcdBackup>): string[] {

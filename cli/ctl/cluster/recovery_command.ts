@@ -15,6 +15,7 @@ function recoveryCommand(name: string, description: string) {
       "comma-separated control planes to leave out of the etcd restore or recovery; they must be powered off",
       collect,
     )
+    .option("--restart", "start again if the same restore is running, instead of following it")
     .option("--confirm <cluster>", "skip the confirmation prompt by repeating the cluster name")
     .addOption(yesOption());
 }
@@ -22,7 +23,7 @@ function recoveryCommand(name: string, description: string) {
 /** The command `restore`, available both in `ctl cluster` and in `ctl backup`. */
 export function restoreCommand(): CommandUnknownOpts {
   return recoveryCommand("restore", "restore etcd from a backup; shows the plan and asks first")
-    .argument("<backup>", 'backup name, or "latest"')
+    .argument("<backup>", 'backup name, or "latest" for the newest that is no safety copy')
     .option(
       "--no-copy",
       "do not back up the current etcd data first, before the restore overwrites it",

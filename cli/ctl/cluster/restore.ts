@@ -5,13 +5,17 @@
 import { CodedError } from "../../../lib/base/errors.ts";
 import { sh, shellWord } from "../../../lib/base/shell.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
-import { putResource } from "../../../lib/cosi/typed.ts";
+import { findResource, putResource } from "../../../lib/cosi/typed.ts";
 import {
   type EtcdRecoveryAnswer,
   type EtcdRecoverySpec,
   EtcdRecoveryStatusSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/recovery_pb.ts";
-import { EtcdRecovery, EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
+import {
+  EtcdRecovery,
+  EtcdRecoveryStatus,
+  isRestoring,
+} from "../../../resources/backup/etcd_recovery.ts";
 import { ControllerWait } from "../../../resources/system/controller_wait.ts";
 import { listBackups } from "./backup.ts";
 import { getCluster } from "./list.ts";
@@ -27,6 +31,7 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 interface RestoreOptions extends ConnectOptions, ConfirmOptions {
   readonly dryRun?: boolean;
   readonly copy?: boolean;
+  readonly restart?: boolean;
   readonly from?: string;
   readonly without?: readonly string[];
   readonly confirm?: string;
@@ -34,8 +39,10 @@ interface RestoreOptions extends ConnectOptions, ConfirmOptions {
 
 type RecoveryRequest = Pick<
   EtcdRecoverySpec,
-  "snapshot" | "source" | "without" | "noCopy" | "dryRun"
+  "snapshot" | "source" | "without" | "noCopy" | "dryRun" | "isLatest" | "restart"
 >;
+
+const LATEST = "latest";
 
 /** Restores etcd from a backup or, without a backup, from a surviving member. */
 export async function runClusterRestore(
@@ -51,6 +58,8 @@ export async function runClusterRestore(
       source: options.from === undefined ? "" : await resolveMachine(state, options.from),
       without: await Promise.all(skipped.map((name) => resolveMachine(state, name))),
       noCopy: options.copy === false,
+      isLatest: backup?.trim().toLowerCase() === LATEST,
+      restart: options.restart === true,
     };
     const names = await readHostNames(state);
     const show = (text: string): string => oneLine(names.inText(text));
@@ -61,6 +70,10 @@ export async function runClusterRestore(
       ["Plan:", ...preview.steps.map((step, at) => `${at + 1}. ${show(step)}`)].join("\n  "),
     );
     if (options.dryRun) return console.log("Dry run: nothing was changed");
+    if (preview.isRunning) {
+      console.log("To start it again instead, add --restart");
+      return await follow(state, id, names);
+    }
     if (options.confirm === undefined && (options.yes || willAsk(options))) {
       await confirm({ question: `Replace the etcd data of cluster ${id}?`, name: id }, options);
     } else if (options.confirm?.trim() !== id) {
@@ -76,25 +89,42 @@ export async function runClusterRestore(
 
 async function resolveBackup(state: State, cluster: string, word: string): Promise<string> {
   const name = word.trim().toLowerCase();
+  if (name === LATEST) return await findLatest(state, cluster);
   // The backup location may contain a file that the server has not listed yet.
   const digits = /^([0-9a-f]{16})(?:\.snapshot)?$/.exec(name)?.[1];
   if (digits !== undefined) return `${digits.toUpperCase()}.snapshot`;
   const found = (await listBackups(state, cluster)).find(({ metadata }) =>
-    name === "latest" || metadata.id.toLowerCase() === name
+    metadata.id.toLowerCase() === name
   );
-  if (name === "latest" && found?.spec.listError) {
-    throw new CodedError(
-      "unavailable",
-      `Cannot tell which backup is the latest: ${oneLine(found.spec.listError)}; ` +
-        `name one from "${sh`batuta ctl backup list ${cluster}`}"`,
-    );
-  }
   if (found !== undefined) return found.spec.snapshot;
   throw new CodedError(
     "notFound",
     `Cluster "${cluster}" has no backup ${
       JSON.stringify(word)
     }: see "${sh`batuta ctl backup list ${cluster}`}"`,
+  );
+}
+
+/** The word keeps its meaning while its restore runs, although a newer backup may be taken. */
+async function findLatest(state: State, cluster: string): Promise<string> {
+  const run = (await findResource(state, EtcdRecoveryStatus, cluster))?.spec;
+  if (run?.isLatest && isRestoring(run.phase)) return run.snapshot;
+  const backups = (await listBackups(state, cluster)).map(({ spec }) => spec);
+  const list = sh`batuta ctl backup list ${cluster}`;
+  const listError = backups[0]?.listError;
+  if (listError) {
+    throw new CodedError(
+      "unavailable",
+      `Cannot tell which backup is the latest: ${oneLine(listError)}; name one from "${list}"`,
+    );
+  }
+  const latest = backups.find(({ isSafetyCopy }) => !isSafetyCopy);
+  if (latest !== undefined) return latest.snapshot;
+  throw new CodedError(
+    "notFound",
+    backups.length === 0
+      ? `Cluster "${cluster}" has no backup "${LATEST}": see "${list}"`
+      : `Cluster "${cluster}" has only safety copies, whose data may be damaged: name one from "${list}"`,
   );
 }
 

@@ -7,7 +7,12 @@
  * @module
  */
 
-import type { Archive, ClusterBackupKey, FindArchive } from "../../../adapters/backups/archive.ts";
+import type {
+  Archive,
+  ClusterBackupKey,
+  FindArchive,
+  NewBackup,
+} from "../../../adapters/backups/archive.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { derived, every, many, one, quiet } from "../../../lib/cosi/inputs.ts";
@@ -96,7 +101,7 @@ export async function saveMember(
   backupTarget: BackupTarget,
   { target, member }: ReachableMachine,
   signal: AbortSignal,
-  isScheduled = false,
+  kind: Pick<NewBackup, "isScheduled" | "isSafetyCopy">,
 ): ReturnType<Archive["save"]> {
   const [archive, owner] = openBackupTarget(ports, backupTarget);
   const { aescbcEncryptionSecret, secretboxEncryptionSecret } =
@@ -111,7 +116,7 @@ export async function saveMember(
       },
       secrets: { aescbcEncryptionSecret, secretboxEncryptionSecret },
       snapshot: ports.etcdDisk[member?.leader ? "snapshot" : "copy"](target, signal),
-      isScheduled,
+      ...kind,
     }, signal);
   } catch (cause) {
     throw new CodedError("unavailable", `Cannot back up etcd from machine ${target.machineId}`, {

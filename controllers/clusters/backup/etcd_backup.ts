@@ -9,8 +9,8 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { EtcdBackup, EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
-import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
-import { many, one, quiet, unread } from "../../../lib/cosi/inputs.ts";
+import { EtcdRecoveryStatus, markSafetyCopies } from "../../../resources/backup/etcd_recovery.ts";
+import { many, one, quiet } from "../../../lib/cosi/inputs.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
 import { BACKUP_TARGET, type BackupPorts } from "./backup_target.ts";
@@ -29,7 +29,7 @@ export function etcdBackupController(
     primary: EtcdBackupStatus,
     inputs: {
       backupTarget: BACKUP_TARGET,
-      recovery: unread(one(EtcdRecoveryStatus)),
+      recovery: one(EtcdRecoveryStatus),
       listed: quiet(many(EtcdBackup, LABEL_CLUSTER)),
     },
     outputs: EtcdBackup,
@@ -45,12 +45,19 @@ export function etcdBackupController(
         )
         : { backups: [], error: "" };
     },
-    plan: ({ metadata }, { backups, error, listed }) => {
+    plan: ({ metadata }, { backups, error, listed, recovery }) => {
       // A location that does not answer still has its backups.
       const specs = [
         ...error ? listed.map(({ spec }) => spec) : [],
-        ...backups.map(({ name, createdMs, sizeBytes }) => (
-          { snapshot: name, createdAt: timestampFromMs(createdMs), size: BigInt(sizeBytes) }
+        ...markSafetyCopies(backups, recovery).map((
+          { name, createdMs, sizeBytes, isSafetyCopy = false },
+        ) => (
+          {
+            snapshot: name,
+            createdAt: timestampFromMs(createdMs),
+            size: BigInt(sizeBytes),
+            isSafetyCopy,
+          }
         )),
       ];
       return {

@@ -24,7 +24,11 @@ import {
   EtcdManualBackup,
   whyScheduleIsOff,
 } from "../../../resources/backup/etcd_backups.ts";
-import { EtcdRecoveryStatus, isRecovering } from "../../../resources/backup/etcd_recovery.ts";
+import {
+  EtcdRecoveryStatus,
+  isRecovering,
+  markSafetyCopies,
+} from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ANNOTATION_BACKUP_REQUEST, LABEL_CLUSTER } from "../../../resources/labels.ts";
@@ -192,10 +196,15 @@ function planEtcdBackupStatus(
   };
 }
 
-async function findLast(ports: Ports, { backupTarget, nowMs }: BackupFacts, signal: AbortSignal) {
+async function findLast(
+  ports: Ports,
+  { backupTarget, recovery, nowMs }: BackupFacts,
+  signal: AbortSignal,
+) {
   const [archive, { uuid }] = openBackupTarget(ports, backupTarget);
   // Ignore backups dated in the future, so that they do not postpone the next backup.
-  const last = (await archive.list(uuid, signal)).find(({ createdMs }) => createdMs <= nowMs);
+  const last = markSafetyCopies(await archive.list(uuid, signal), recovery)
+    .find(({ createdMs, isSafetyCopy }) => createdMs <= nowMs && !isSafetyCopy);
   const time = last && timestampFromMs(last.createdMs);
   return time && { status: Status.Ok, lastBackupTime: time, lastBackupAttempt: time };
 }
@@ -222,15 +231,19 @@ async function backUp(
   const [archive, { uuid }] = openBackupTarget(ports, facts.backupTarget);
   const sources = await findSources(ports, facts, signal);
   if (sources === undefined) return { status: Status.Unknown };
-  const isScheduled = facts.current?.spec.isScheduled;
+  const kind = { isScheduled: facts.current?.spec.isScheduled === true };
   const failures: unknown[] = [];
   for (const source of sources) {
-    const saved = await saveMember(ports, cluster, facts.backupTarget, source, signal, isScheduled)
+    const saved = await saveMember(ports, cluster, facts.backupTarget, source, signal, kind)
       .catch((error) => void failures.push(error));
     if (saved === undefined) continue;
     const lastBackupTime = timestampFromMs(saved.createdMs);
     const names = [facts.firstBackup, facts.recovery?.spec.snapshot, facts.recovery?.spec.saved];
-    const kept = { names, untilMs: preservedUntilMs(facts.preserved, uuid) };
+    const kept = {
+      names,
+      untilMs: preservedUntilMs(facts.preserved, uuid),
+      recovery: facts.recovery,
+    };
     const error = await removeExpired(ports, archive, { ...saved, uuid }, signal, kept);
     return { lastBackupTime, error };
   }

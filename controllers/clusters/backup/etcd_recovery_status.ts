@@ -108,7 +108,12 @@ async function gather(
     request.spec.request !== current?.spec.answer?.request;
   const asked = isNew ? request.spec : undefined;
   const stale = current?.spec.stale ?? [];
-  const known = { asked, stale, isBootstrapped: bootstrap?.spec.bootstrapped === true };
+  const known = {
+    asked,
+    stale,
+    run: current?.spec,
+    isBootstrapped: bootstrap?.spec.bootstrapped === true,
+  };
   if (backupTarget === undefined || !isNew && !(current && isOpen(current.spec))) {
     return { ...known, seen: [], workers: [], nowMs: 0 };
   }
@@ -172,7 +177,7 @@ function planEtcdRecoveryStatus(
   }
   const { source, ...judged } = answerRequest(cluster, asked, facts);
   const answer = create(EtcdRecoveryAnswerSchema, judged.answer);
-  if (asked.dryRun || answer.problems.length > 0) {
+  if (asked.dryRun || answer.isRunning || answer.problems.length > 0) {
     return { ...write, spec: current ? { ...current.spec, answer } : { answer }, retryAfterMs: 0 };
   }
   const spec = {
@@ -180,6 +185,7 @@ function planEtcdRecoveryStatus(
     phase: Phase.SAVING,
     started: timestampFromMs(nowMs),
     snapshot: asked.snapshot,
+    isLatest: asked.isLatest,
     source,
     without: seen.filter(({ state }) => state === "away").map(({ id }) => id),
     stale: [...facts.stale],
@@ -223,7 +229,9 @@ async function act(
     );
   }
   try {
-    const { name } = await saveMember(ports, cluster, backupTarget, action.machine, signal);
+    const { name } = await saveMember(ports, cluster, backupTarget, action.machine, signal, {
+      isSafetyCopy: true,
+    });
     // A backup that was running when the request arrived may have deleted this snapshot as expired.
     if (snapshot !== "") await archive.verify(owner, snapshot, signal);
     return { saved: name, snapshot: snapshot || name };

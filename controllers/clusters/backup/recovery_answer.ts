@@ -9,7 +9,12 @@
 
 import type { BackupHeader } from "../../../adapters/backups/format.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
-import type { EtcdRecoverySpec } from "../../../proto/gen/batuta/recovery_pb.ts";
+import {
+  type EtcdRecoverySpec,
+  type EtcdRecoveryStatusSpec,
+  EtcdRecoveryStatusSpec_Phase as Phase,
+} from "../../../proto/gen/batuta/recovery_pb.ts";
+import { isRestoring } from "../../../resources/backup/etcd_recovery.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
 import { describe, hasData, isVoting, type SurveyedMachine } from "./survey.ts";
@@ -20,6 +25,8 @@ import { isQuorum } from "../../safety/etcd/quorum.ts";
 export interface RequestFacts {
   readonly seen: readonly SurveyedMachine[];
   readonly isBootstrapped: boolean;
+  /** The last recovery that started. */
+  readonly run?: EtcdRecoveryStatusSpec | undefined;
   /** Control planes that may hold data from before an earlier recovery. */
   readonly stale: readonly string[];
   /** The header of the requested backup, after verification. */
@@ -40,12 +47,33 @@ export function answerRequest(
     .filter(({ id }) => request.source === "" ? !facts.stale.includes(id) : id === request.source)
     .sort((a, b) => Number((b.member?.raftIndex ?? 0n) - (a.member?.raftIndex ?? 0n)));
   const source = request.noCopy ? "" : holders[0]?.id ?? "";
-  const problems = findProblems(cluster, request, facts, holders);
-  const steps = problems.length === 0 ? listSteps(cluster, request, facts, source) : [];
-  return {
-    source,
-    answer: { request: request.request, problems, steps, findings: facts.seen.map(describe) },
-  };
+  const isRunning = repeatsRun(request, facts);
+  const problems = isRunning ? [] : findProblems(cluster, request, facts, holders);
+  const steps = isRunning
+    ? [
+      `follow the restore from ${
+        facts.run?.snapshot || "a member's data"
+      }, which is already running`,
+    ]
+    : problems.length === 0
+    ? listSteps(cluster, request, facts, source)
+    : [];
+  const findings = facts.seen.map(describe);
+  return { source, answer: { request: request.request, problems, steps, findings, isRunning } };
+}
+
+/** Whether the running recovery does all that the request asks for. */
+function repeatsRun(request: EtcdRecoverySpec, { run, seen }: RequestFacts): boolean {
+  if (run === undefined || !isRestoring(run.phase) || request.restart) return false;
+  // A recovery restores the backup that it has saved.
+  const hasSameData = request.snapshot === ""
+    ? run.snapshot === run.saved && ["", run.source].includes(request.source)
+    : request.snapshot === run.snapshot;
+  const skipsCopy = request.noCopy && run.phase === Phase.SAVING && run.source !== "";
+  const leavesOutMore = seen.some(({ id, state }) =>
+    state === "away" && request.without.includes(id) && !run.without.includes(id)
+  );
+  return hasSameData && !skipsCopy && !leavesOutMore;
 }
 
 /** Formats machine IDs for a message. */

@@ -2,7 +2,8 @@
 
 import { deepStrictEqual, match } from "node:assert/strict";
 import { fakeResource, type SpecInit } from "../../../lib/cosi/testing.ts";
-import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
+import { EtcdRecoveryStatusSpec_Phase as Phase } from "../../../proto/gen/batuta/recovery_pb.ts";
+import { EtcdRecovery, EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { answerRequest, type RequestFacts } from "./recovery_answer.ts";
 import type { ReachableMachine, SurveyedMachine } from "./survey.ts";
@@ -119,4 +120,31 @@ Deno.test("answerRequest() wipes no control plane that would start an empty etcd
   match(problemsOf(inSection("initial-cluster")), /a has the etcd flag initial-cluster/);
   match(problemsOf(inDocument), /a has the etcd flag initial-cluster/);
   deepStrictEqual(problemsOf(inSection("initial-cluster-token")), "");
+});
+
+Deno.test("answerRequest() starts nothing for a request that the running restore fulfills", () => {
+  const follows = (
+    run: SpecInit<typeof EtcdRecoveryStatus>,
+    request: SpecInit<typeof EtcdRecovery>,
+  ) =>
+    ask([5, "away", "away"], request, { run: fakeResource(EtcdRecoveryStatus, "one", run).spec })
+      .answer.isRunning;
+  const restore = { phase: Phase.WIPING, snapshot: "s", saved: "c", source: "a", without: ["b"] };
+  const recovery = { ...restore, snapshot: "c" };
+  const repeated = [
+    follows(restore, { snapshot: "s", without: ["a", "b"] }),
+    follows(restore, { snapshot: "s", noCopy: true }),
+    follows(recovery, { source: "a" }),
+  ];
+  deepStrictEqual(repeated, [true, true, true]);
+  const others = [
+    follows(restore, { snapshot: "other" }),
+    follows(restore, { snapshot: "s", restart: true }),
+    follows(restore, { snapshot: "s", without: ["b", "c"] }),
+    follows({ ...restore, phase: Phase.SAVING }, { snapshot: "s", noCopy: true }),
+    follows({ ...restore, phase: Phase.DONE }, { snapshot: "s" }),
+    follows(restore, {}),
+    follows(recovery, { source: "b" }),
+  ];
+  deepStrictEqual(others.filter(Boolean), []);
 });

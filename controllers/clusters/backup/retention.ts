@@ -20,7 +20,8 @@ const PERIODS = [
 ] as const;
 
 /**
- * Returns the names of the backups to delete. The list must be sorted newest first.
+ * Returns the names of the backups to delete. The list must be sorted newest first. A safety
+ * copy expires like any backup, but displaces no other.
  *
  * @param goodMs The time of a backup that was just verified, which is kept. Later backups come from
  * a wrong clock, and are neither deleted nor counted.
@@ -35,14 +36,15 @@ export function expiredBackups(
 ): string[] {
   const counted = backups.filter(({ createdMs }) => createdMs <= goodMs);
   if (counted[0]?.createdMs !== goodMs) return [];
-  const kept = new Set(
+  const keptAmong = (rivals: readonly StoredBackup[]) =>
     PERIODS.flatMap(([rule, periodOf]) => {
-      const periods = [...Map.groupBy(counted, ({ createdMs }) => periodOf(createdMs))];
+      const periods = [...Map.groupBy(rivals, ({ createdMs }) => periodOf(createdMs))];
       const unconfirmed = rule === "last" || retention[rule] === 0
         ? 0
         : periods.filter(([period]) => period > periodOf(confirmedMs)).length;
       return periods.slice(0, retention[rule] + unconfirmed).map(([, [newest]]) => newest);
-    }),
-  );
+    });
+  const regular = counted.filter(({ isSafetyCopy }) => !isSafetyCopy);
+  const kept = new Set([counted, regular].flatMap(keptAmong));
   return counted.slice(1).filter((backup) => !kept.has(backup)).map(({ name }) => name);
 }

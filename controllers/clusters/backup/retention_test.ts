@@ -41,3 +41,20 @@ Deno.test("a backup from a clock that is ahead displaces no daily, weekly or mon
   deepStrictEqual(expired("2027-03-02"), []);
   deepStrictEqual(expired("2030-01-01"), ["2027-02-01"]);
 });
+
+Deno.test("a safety copy displaces no backup, and expires itself", () => {
+  const backups = ["03-04T09", "03-03T09", "03-03T08", "03-02T09", "03-02T08"].map((name) => ({
+    name,
+    createdMs: msOf(name),
+    sizeBytes: 1,
+    isSafetyCopy: name === "03-03T09" || name === "03-02T09",
+  }));
+  const expired = (rules: Partial<Retention>) =>
+    expiredBackups(
+      backups,
+      { last: 0, daily: 0, weekly: 0, monthly: 0, ...rules },
+      msOf("03-04T09"),
+    );
+  deepStrictEqual(expired({ daily: 2 }), ["03-02T09", "03-02T08"]);
+  deepStrictEqual(expired({ last: 2 }), ["03-02T09", "03-02T08"]);
+});

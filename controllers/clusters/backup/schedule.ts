@@ -10,6 +10,10 @@ import { formatError } from "../../../lib/base/errors.ts";
 import { derived, every, first, type Found, quiet } from "../../../lib/cosi/inputs.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { whyScheduleIsOff } from "../../../resources/backup/etcd_backups.ts";
+import {
+  type EtcdRecoveryStatus,
+  markSafetyCopies,
+} from "../../../resources/backup/etcd_recovery.ts";
 import { PreservedBackups } from "../../../resources/backup/preserved_backups.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
@@ -82,7 +86,7 @@ export function isFromFuture(history: History, nowMs: number): boolean {
 /**
  * Deletes the backups that have expired, right after a new one was verified.
  *
- * @param kept The backups that stay although they have expired.
+ * @param kept The backups that stay although they have expired, and the status that names safety copies.
  * @returns Why that failed; empty if it did not.
  */
 export async function removeExpired(
@@ -90,10 +94,14 @@ export async function removeExpired(
   archive: Archive,
   saved: { readonly uuid: string; readonly createdMs: number },
   signal: AbortSignal,
-  kept: { readonly untilMs: number; readonly names?: readonly (string | undefined)[] },
+  kept: {
+    readonly untilMs: number;
+    readonly names?: readonly (string | undefined)[];
+    readonly recovery?: Found<typeof EtcdRecoveryStatus>;
+  },
 ): Promise<string> {
   try {
-    const all = (await archive.list(saved.uuid, signal))
+    const all = markSafetyCopies(await archive.list(saved.uuid, signal), kept.recovery)
       .filter(({ createdMs }) => createdMs > kept.untilMs);
     for (const name of expiredBackups(all, retention, saved.createdMs, earliestMs(clock))) {
       if (!kept.names?.includes(name)) await archive.remove(saved.uuid, name, signal);

@@ -108,10 +108,13 @@ async function listOrDelete(
   const archive = findArchive(peekResource(state, EtcdBackupS3Config, S3_CONFIG_ID)?.spec);
   const listed = archive && await archive.listRestorable(id, signal);
   signal.throwIfAborted();
-  const backups = (listed?.backups ?? []).map(({ name, createdMs, sizeBytes }) => ({
+  const backups = (listed?.backups ?? []).map((
+    { name, createdMs, sizeBytes, isSafetyCopy = false },
+  ) => ({
     snapshot: name,
     createdAt: timestampFromMs(createdMs),
     size: BigInt(sizeBytes),
+    isSafetyCopy,
   }));
   const error = listed?.error ?? NO_STORE;
   await putResource(state, DeletedCluster, { id, spec: { cluster, ...times, backups, error } });

@@ -32,7 +32,11 @@ Deno.test("the backup key of a deleted cluster is deleted when the retention end
   await putResource(state, ClusterUUID, { id: "one", spec: { uuid: "u" } });
   await putResource(state, ClusterSecret, { id: "one", spec: { data: Uint8Array.of(1) } });
   await putResource(state, EtcdBackupEncryption, { id: "one", spec: { encryptionKey: key } });
-  await archive.save({ uuid: "u", key }, backupOf(fakeSnapshot(512)), signal);
+  await archive.save(
+    { uuid: "u", key },
+    { ...backupOf(fakeSnapshot(512)), isSafetyCopy: true },
+    signal,
+  );
   const after = async (days: number) => {
     clock.pass(days * DAY_MS);
     const options = { state, findArchive, retentionMs: 30 * DAY_MS, clock, log };
@@ -55,5 +59,6 @@ Deno.test("the backup key of a deleted cluster is deleted when the retention end
   deepStrictEqual(await after(0), kept);
   clock.setError(0);
   deepStrictEqual(await after(29), kept);
+  ok(peekResource(state, DeletedCluster, "u")?.spec.backups[0]?.isSafetyCopy);
   deepStrictEqual(await after(1), { files: 1, listed: undefined, key: undefined });
 });

@@ -126,7 +126,7 @@ function askForRecovery(site: RolloutSite, way: "restore" | "recover"): User {
         user.wanted = content;
         world.command(way, `${snapshot} without [${without}] after: ${reason} ${answer?.problems}`);
         await site.user.put(EtcdRecovery, CLUSTER, {
-          spec: { request: String(world.nowMs), snapshot, without },
+          spec: { request: String(world.nowMs), snapshot, without, restart: hasConflict },
         });
       }
       return phase >= Phase.WIPING && phase <= Phase.DONE;

@@ -201,11 +201,18 @@ function openArchive(world: World): Archive {
     check: () => Promise.resolve(),
     list: (uuid) => Promise.resolve(list(uuid)),
     listRestorable: (uuid) => Promise.resolve({ backups: list(uuid), error: "" }),
-    async save({ uuid }, { snapshot }) {
+    async save({ uuid }, { snapshot, isSafetyCopy = false }) {
       const content = await readContent(snapshot);
       let createdMs = world.nowMs;
       while (list(uuid).some(({ name }) => name === nameOfBackup(createdMs))) createdMs += 1_000;
-      const backup = { name: nameOfBackup(createdMs), createdMs, sizeBytes: 1, uuid, content };
+      const backup = {
+        name: nameOfBackup(createdMs),
+        createdMs,
+        sizeBytes: 1,
+        uuid,
+        content,
+        isSafetyCopy,
+      };
       world.etcdBackups.push(backup);
       return backup;
     },

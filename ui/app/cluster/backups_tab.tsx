@@ -17,7 +17,7 @@ import {
   EtcdManualBackup,
 } from "../../../resources/backup/etcd_backups.ts";
 import { EtcdBackupStoreStatus, NO_STORE } from "../../../resources/backup/backup_store.ts";
-import { EtcdRecoveryStatus, safetyCopiesOf } from "../../../resources/backup/etcd_recovery.ts";
+import { EtcdRecoveryStatus, isRestoring } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ANNOTATION_BACKUP_REQUEST } from "../../../resources/labels.ts";
 import type { Api } from "../../core/connection/api.ts";
@@ -84,24 +84,21 @@ export function BackupsTab({ id }: { readonly id: string }) {
   );
 }
 
-function columnsOf(copies: readonly string[]): Column<EtcdBackupSpec>[] {
-  return [
-    { title: "Created", cell: ({ createdAt }) => <Time ms={instantMs(createdAt)} /> },
-    {
-      title: "Backup",
-      cell: ({ snapshot }) => <Text value={snapshot} mono />,
-      width: 220,
-      grow: 2,
-    },
-    {
-      title: "Kind",
-      cell: ({ snapshot }) =>
-        copies.includes(snapshot) ? <Badge tone="free">safety copy</Badge> : "backup",
-      width: 120,
-    },
-    { title: "Size", cell: ({ size }) => formatSize(Number(size)), align: "end" },
-  ];
-}
+const COLUMNS: Column<EtcdBackupSpec>[] = [
+  { title: "Created", cell: ({ createdAt }) => <Time ms={instantMs(createdAt)} /> },
+  {
+    title: "Backup",
+    cell: ({ snapshot }) => <Text value={snapshot} mono />,
+    width: 220,
+    grow: 2,
+  },
+  {
+    title: "Kind",
+    cell: ({ isSafetyCopy }) => isSafetyCopy ? <Badge tone="free">safety copy</Badge> : "backup",
+    width: 120,
+  },
+  { title: "Size", cell: ({ size }) => formatSize(Number(size)), align: "end" },
+];
 
 function summaryOf(status: EtcdBackupStatusSpec | undefined, interval: string): string {
   if (status?.status === Status.Running) return "backup in progress";
@@ -125,8 +122,8 @@ function Backups({ id, view }: { readonly id: string; readonly view: LiveView })
   const backups = [...view(EtcdBackup).values()].map(({ spec }) => spec).sort((a, b) =>
     instantMs(b.createdAt) - instantMs(a.createdAt)
   );
-  const copies = safetyCopiesOf(view(EtcdRecoveryStatus).get(id));
-  const latest = backups.find(({ snapshot }) => !copies.includes(snapshot)) ?? backups[0];
+  const isRunning = isRestoring(view(EtcdRecoveryStatus).get(id)?.spec.phase);
+  const latest = backups.find(({ isSafetyCopy }) => !isSafetyCopy);
   const [needs, admin] = [clusterOperatorRole(id), { role: "Admin", cluster: id } as const];
   const fault = store?.configurationName === "disabled" ? NO_STORE : store?.configurationError;
   return (
@@ -156,7 +153,9 @@ function Backups({ id, view }: { readonly id: string; readonly view: LiveView })
           {
             label: "Restore",
             needs: admin,
-            disabled: backups.length === 0 && "There is no backup",
+            disabled: backups.length === 0
+              ? "There is no backup"
+              : latest === undefined && "There are only safety copies: choose one in the list",
             run: () => restore(latest?.snapshot ?? ""),
           },
         ]}
@@ -174,7 +173,7 @@ function Backups({ id, view }: { readonly id: string; readonly view: LiveView })
               rows={backups}
               idOf={({ snapshot }) => snapshot}
               onOpen={({ snapshot }) => restore(snapshot)}
-              columns={columnsOf(copies)}
+              columns={COLUMNS}
             />
           )}
         <LastRestore id={id} />
@@ -200,6 +199,7 @@ function Backups({ id, view }: { readonly id: string; readonly view: LiveView })
           id={id}
           snapshot=""
           backups={[]}
+          isRunning={isRunning}
           onClose={() => setDialog("")}
         />
       )}
@@ -208,7 +208,7 @@ function Backups({ id, view }: { readonly id: string; readonly view: LiveView })
           id={id}
           snapshot={restoring}
           backups={backups}
-          safetyCopies={copies}
+          isRunning={isRunning}
           onClose={() => restore("")}
         />
       )}

@@ -23,12 +23,12 @@ interface RestoreProps {
   /** The backup to restore, or empty to recover from a member's data. */
   readonly snapshot: string;
   readonly backups: readonly EtcdBackupSpec[];
-  readonly safetyCopies?: readonly string[];
+  readonly isRunning: boolean;
   readonly onClose: () => void;
 }
 
 /** Asks for the data source, and for the control planes that are powered off. */
-export function RestoreDialog({ id, snapshot, backups, safetyCopies, onClose }: RestoreProps) {
+export function RestoreDialog({ id, snapshot, backups, isRunning, onClose }: RestoreProps) {
   const [options, setOptions] = useState<RestoreOptions>({
     snapshot,
     source: "",
@@ -67,8 +67,7 @@ export function RestoreDialog({ id, snapshot, backups, safetyCopies, onClose }: 
               hint="All Kubernetes changes made after this backup are lost."
               options={backups.map((one) => ({
                 value: one.snapshot,
-                label: formatTime(one) +
-                  (safetyCopies?.includes(one.snapshot) ? " (safety copy)" : ""),
+                label: formatTime(one) + (one.isSafetyCopy ? " (safety copy)" : ""),
               }))}
             />
             <Checkbox
@@ -89,6 +88,13 @@ export function RestoreDialog({ id, snapshot, backups, safetyCopies, onClose }: 
             ]}
           />
         )}
+      {isRunning && (
+        <Checkbox
+          label="Start again if the same restore is running"
+          value={options.restart === true}
+          onChange={(restart) => setOptions({ ...options, restart })}
+        />
+      )}
       {controlPlanes.filter((row) => row.state !== "running" || options.without.includes(row.id))
         .map((row) => (
           <Checkbox

@@ -20,7 +20,9 @@ import { ctl } from "../../core/text/safe.ts";
 import { capitalize } from "../../core/text/format.ts";
 
 /** The source of the data, and the control planes to leave out. */
-export type RestoreOptions = Pick<EtcdRecoverySpec, "snapshot" | "source" | "without" | "noCopy">;
+export type RestoreOptions =
+  & Pick<EtcdRecoverySpec, "snapshot" | "source" | "without" | "noCopy">
+  & { readonly restart?: boolean };
 
 const ANSWER_MS = 120_000;
 
@@ -59,7 +61,7 @@ async function requestRecovery(
 
 /** Plans a restore from a backup, or a recovery from a member's data. */
 export async function planRecovery(api: Api, id: string, options: RestoreOptions): Promise<Plan> {
-  const { findings, steps, problems } = await requestRecovery(api, id, options, true);
+  const { findings, steps, problems, isRunning } = await requestRecovery(api, id, options, true);
   const begin = async (): Promise<void> => {
     const { problems } = await requestRecovery(api, id, options, false);
     if (problems.length === 0) return;
@@ -74,7 +76,7 @@ export async function planRecovery(api: Api, id: string, options: RestoreOptions
     // backup compares only the step count and the machines.
     basis: options.snapshot ? [String(steps.length), ...uuidsIn(steps.join(" ")).sort()] : steps,
     notes: [...steps.map((step, at) => `${at + 1}. ${capitalize(step)}`), ...findings],
-    problems,
+    problems: isRunning ? ["This restore is already running."] : problems,
     weight: "dataLoss",
     name: id,
     follow: [],
@@ -84,6 +86,7 @@ export async function planRecovery(api: Api, id: string, options: RestoreOptions
         ? ["restore", id, options.snapshot, ...options.noCopy ? ["--no-copy"] : []]
         : ["recover", id, ...options.source ? ["--from", options.source] : []],
       ...options.without.flatMap((machine) => ["--without", machine]),
+      ...options.restart ? ["--restart"] : [],
     ),
   };
 }
