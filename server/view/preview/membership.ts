@@ -106,8 +106,11 @@ export async function predictMembershipEffects(
     const kept = members.filter(({ id, node }) =>
       coming.has(id) && isRemovalCancelable(node.metadata)
     ).map(({ id }) => id);
-    // The end of a set also wipes the machines whose removal was waiting.
-    const leaving = members.filter(({ id }) => isGone ? !moved.has(id) : going.has(id));
+    // The end of a set also wipes the machines whose removal was waiting. A repeat wipes no more.
+    const endsNow = [set.metadata, ref].some((each) =>
+      before.peek(each)?.metadata.phase === "running" && after.peek(each) === undefined
+    );
+    const leaving = members.filter(({ id }) => endsNow ? !moved.has(id) : going.has(id));
     const all = [
       {
         machines: kept,
