@@ -469,9 +469,8 @@ export type ApplyChangesRequest = Message<"batuta.ApplyChangesRequest"> & {
   changes: Change[];
 
   /**
-   * Skips the prediction of effects, and so writes even if a machine would get an invalid
-   * configuration. Permissions and validation rules still apply. With a fingerprint, it applies
-   * only if the reviewed plan had problems.
+   * Writes even if a machine would get an invalid configuration, or would wait for the approval of
+   * a risk. Permissions, validation rules and the fingerprint still apply.
    *
    * @generated from field: bool force = 2;
    */

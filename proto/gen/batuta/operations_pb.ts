@@ -72,7 +72,7 @@ export type OperationRequest = Message<"batuta.OperationRequest"> & {
   dryRun: boolean;
 
   /**
-   * For CancelReplacement: `also_wipes` of a reviewed dry run. If it differs now, nothing is written.
+   * Ignored.
    *
    * @generated from field: optional string also_wipes = 3;
    */
@@ -543,7 +543,7 @@ export type OperationReply = Message<"batuta.OperationReply"> & {
   leftByRelease: string[];
 
   /**
-   * From CancelReplacement: the UUID of the machine that leaves in place of the kept one.
+   * Always empty.
    *
    * @generated from field: string also_wipes = 4;
    */
@@ -777,7 +777,7 @@ export const MachineOperationService: GenService<{
     output: typeof OperationReplySchema;
   },
   /**
-   * Cancels a replacement, or a removal that has taken no irreversible step.
+   * Cancels a replacement, or a removal that has taken no irreversible step. A successor stays too.
    *
    * @generated from rpc batuta.MachineOperationService.CancelReplacement
    */
