@@ -56,8 +56,6 @@ export interface ChangeSetOptions extends Omit<PreviewOptions, "state">, WriterO
 export interface ApplyOptions {
   readonly force?: boolean;
   readonly fingerprint?: string;
-  /** For a forced apply without `fingerprint`, which waives all risks of machines: the reviewed plan's. */
-  readonly reviewed?: string;
 }
 
 /**
@@ -151,24 +149,19 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
         };
         return planOf(trial, replyOf(trial, await predict(trial)));
       }),
-    async apply(changes, requester, { force = false, fingerprint = "", reviewed = "" } = {}) {
-      const { plan, isOutdated, ...writes } = await inTurn(requester, async () => {
+    async apply(changes, requester, { force = false, fingerprint = "" } = {}) {
+      const { plan, unforced, ...writes } = await inTurn(requester, async () => {
         const checks = { ...options, ...extendPolicy && { extendPolicy } };
         const trial = await tryChanges(checks, changes, requester, tryAs(requester)).then(
           withResizes,
         );
-        const whole = force && fingerprint + reviewed === "" ? undefined : await predict(trial);
-        const predicted = force && fingerprint === ""
-          ? await forecastForced(trial, async () => whole ?? await predict(trial))
-          : whole;
-        const fingerprintOf = () => planOf(trial, replyOf(trial, whole)).fingerprint;
+        const whole = force && fingerprint === "" ? undefined : await predict(trial);
+        const unforced = planOf(trial, replyOf(trial, whole));
+        const forced = force &&
+          await forecastForced(trial, async () => whole ?? await predict(trial));
+        const plan = forced ? planOf(trial, replyOf(trial, forced)) : unforced;
         const { steps, deletions } = trial;
-        const waived = force && predicted?.problems.length && fingerprintOf() === fingerprint;
-        const plan = planOf(trial, replyOf(trial, waived ? undefined : predicted));
-        const isOutdated = reviewed === ""
-          ? !waived && fingerprint !== "" && fingerprint !== plan.fingerprint
-          : reviewed !== fingerprintOf();
-        return { plan: waived ? { ...plan, fingerprint } : plan, isOutdated, steps, deletions };
+        return { plan: { ...plan, fingerprint: unforced.fingerprint }, unforced, steps, deletions };
       });
       if (plan.preview?.problems.length !== 0) return create(ApplyChangesReplySchema, { plan });
       const risks = unacknowledgedOf(plan.preview).map(describeRisk);
@@ -177,7 +170,8 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
         const failure = problemOf(0, new CodedError("failedPrecondition", text));
         return create(ApplyChangesReplySchema, { plan, failure });
       }
-      if (writes.steps.length > 0 && (isOutdated || hasRenamedDisk(options.state, plan))) {
+      const isOutdated = fingerprint !== "" && fingerprint !== plan.fingerprint;
+      if (writes.steps.length > 0 && (isOutdated || hasRenamedDisk(options.state, unforced))) {
         const failure = problemOf(0, planChanged());
         return create(ApplyChangesReplySchema, { plan, failure });
       }

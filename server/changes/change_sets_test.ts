@@ -195,7 +195,7 @@ Deno.test("a forced change set is written only while its reviewed plan is the sa
   await using site = await start();
   await site.apply(FIRST);
   const changes = [patch("p", "machine: {env: {A: c}}")];
-  const review = async () => ({ force: true, reviewed: (await site.plan(changes)).fingerprint });
+  const review = async () => ({ force: true, fingerprint: (await site.plan(changes)).fingerprint });
   const outdated = await review();
   await site.apply([patch("p", "machine: {env: {A: d}}")]);
   const { written, failure } = await site.apply(changes, outdated);

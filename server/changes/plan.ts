@@ -109,7 +109,7 @@ function fingerprintOf(
       : describeChoiceOfDisks(context.before, machine, disk)
   );
   hash.update(installs.sort().join(""));
-  // Only a plan that was reviewed with problems can be forced.
+  // A forced write must not pass problems that its reviewed plan lacked.
   if (problems.length > 0) hash.update("problems");
   return hash.digest("hex");
 }

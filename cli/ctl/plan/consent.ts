@@ -25,7 +25,8 @@ const MAX_RETRIES = 3;
 /** The codes of a stale version, and of a plan that has changed. */
 const RETRIED = ["aborted", "failedPrecondition"];
 
-function listLosses({ preview }: ChangePlan): string[] {
+/** Identifies each loss of a plan, with its machines. */
+export function listLosses({ preview }: ChangePlan): string[] {
   return (preview?.actions ?? []).filter(({ weight }) => weight >= Weight.DATA_LOSS)
     .map(({ text, machines }) => `${text} ${machines}`);
 }

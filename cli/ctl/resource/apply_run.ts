@@ -142,9 +142,10 @@ async function writeFiles(
   const refusal = refusalOf(plan);
   if (refusal !== undefined && !(force && canForce(plan))) throw withForceHint(refusal, plan);
   await obtainConsent(plan, { question: "Apply the files?", approved }, options);
-  // Without a fingerprint, the server also stores a forced change whose machines wait for a risk.
-  const fingerprint = force && !losesData(plan) ? undefined : plan.fingerprint;
-  return await applyChanges(channel, changes, { force, acceptRisk, yes, fingerprint })
+  // A forced change is stored while its machines wait for a risk, but a loss needs the approval first.
+  const isForced = force && (refusal !== undefined || !losesData(plan));
+  const { fingerprint } = plan;
+  return await applyChanges(channel, changes, { force: isForced, acceptRisk, yes, fingerprint })
     .catch((error) => {
       const stopped = detailOf(error, "plan") as ChangePlan | undefined;
       if (stopped === undefined) throw error;

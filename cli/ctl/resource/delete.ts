@@ -11,6 +11,7 @@ import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { instantMs, type Ref } from "../../../lib/cosi/resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
+import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import type { Channel } from "../../../lib/rpc/channel.ts";
 import {
@@ -79,8 +80,18 @@ export async function runDelete(
       );
     }
     checkNotDeclined(options);
-    if (willAsk(options) && refs.length > 0) {
-      await showEffects(state, channel, refs);
+    const asks = willAsk(options) && refs.length > 0;
+    // A plan ignores a missing resource, but a typo should fail before the question.
+    if (asks && refs.length <= MAX_NAMES) await Promise.all(refs.map((ref) => state.get(ref)));
+    // A machine set or a cluster can gain machines during the question.
+    let agreed: ReadonlySet<string> | undefined;
+    while (asks) {
+      const { listLosses } = await import("../plan/consent.ts");
+      const plan = await planDeletions(channel, refs);
+      const losses = new Set(plan ? listLosses(plan) : []);
+      if (agreed?.isSupersetOf(losses)) break;
+      if (plan) await showEffects(plan);
+      agreed = losses;
       const names = (await readHostNames(state)).inText(found.slice(0, MAX_NAMES).join(", "));
       const more = found.length > MAX_NAMES ? ` and ${found.length - MAX_NAMES} more` : "";
       await confirm({
@@ -96,16 +107,16 @@ export async function runDelete(
   });
 }
 
-/** Prints the server's plan. A predicted problem is only a warning here, because it stops no deletion. */
-async function showEffects(state: State, channel: Channel, refs: readonly Ref[]): Promise<void> {
-  // A plan ignores a missing resource, but a typo should fail before the question.
-  if (refs.length <= MAX_NAMES) await Promise.all(refs.map((ref) => state.get(ref)));
-  const { formatEffects } = await import("../plan/print.ts");
-  const plan = await planChanges(channel, refs.map(deleteChange)).catch((error) => {
+function planDeletions(channel: Channel, refs: readonly Ref[]): Promise<ChangePlan | void> {
+  return planChanges(channel, refs.map(deleteChange)).catch((error) => {
     if (codeOf(error) === undefined) throw error;
     console.error(`batuta: the effects are unknown: ${formatError(error)}`);
   });
-  if (!plan) return;
+}
+
+/** Prints the server's plan. A predicted problem is only a warning here, because it stops no deletion. */
+async function showEffects(plan: ChangePlan): Promise<void> {
+  const { formatEffects } = await import("../plan/print.ts");
   if (plan.resources.every(({ outcome }) => outcome === "refused")) throw refusalOf(plan);
   const problems = plan.preview?.problems.map(({ text }) => `Warning: ${text}`) ?? [];
   for (const text of [formatEffects(plan), ...problems]) {

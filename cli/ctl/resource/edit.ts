@@ -17,10 +17,12 @@ import {
   applyChange,
   applyChanges,
   canForce,
+  hasChanges,
   lacksChangeSets,
   planChanges,
   refusalOf,
 } from "../plan/change_set.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { applyDraft, type Outcome } from "./apply.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { findReadOnlyChanges, readDocuments } from "../../../resources/text/document.ts";
@@ -47,9 +49,12 @@ async function writeEdit(
     if (!canForce(plan)) throw refusalOf(plan);
     await obtainConsent(plan, { question: "Apply the edit?", approved: new Set() }, options);
   }
-  if (!plan || !losesData(plan)) return await applyDraft(state, draft, { expected: stored });
-  await applyChanges(channel, changes, { yes: options.yes, fingerprint: plan.fingerprint });
-  return "updated";
+  if (!plan || !losesData(plan) && draft.metadata.type !== MachineSet.type) {
+    return await applyDraft(state, draft, { expected: stored });
+  }
+  const { fingerprint } = plan;
+  await applyChanges(channel, changes, { yes: options.yes, force: !losesData(plan), fingerprint });
+  return hasChanges(plan) ? "updated" : "unchanged";
 }
 
 /** Edits one resource; if the edit is refused, the error names the file that keeps it. */

@@ -97,7 +97,11 @@ export async function runOnServer(
   const onPlan = (plan: ChangePlan): void => {
     if (!hasChanges(plan)) printEffects(plan);
   };
-  const confirmation = { question, alwaysAsks: verb === "undo" || verb === "approve" };
+  const confirmation = {
+    question,
+    alwaysAsks: verb === "undo" || verb === "approve",
+    needsConsent: verb === "undo",
+  };
   if (await reviewAndApply(channel, work, confirmation, { ...options, onPlan })) {
     console.log(result);
   }

@@ -149,7 +149,7 @@ async function runOnce(
   const reply = dryRun ? create(ApplyChangesReplySchema, { plan }) : await changeSets.apply(
     changes,
     { ...requester, ...precondition && { precondition } },
-    isForced ? { force: true, reviewed } : { fingerprint },
+    { force: isForced, fingerprint: isForced ? reviewed : fingerprint },
   );
   const ref = reply.plan?.resources[0]?.ref;
   reply.plan?.preview?.actions.push(

@@ -28,8 +28,8 @@ export interface CtlResult {
 /** A command that has not ended after this many turns of the event loop waits for the clock. */
 const TURNS = 30;
 
-/** How the user consents: by an option, by a reply on a terminal, or not at all. */
-export type Answer = "--yes" | "y" | "n" | "no terminal";
+/** How the user consents: by an option, by a reply on a terminal, or not at all. Time passes while a function replies. */
+export type Answer = "--yes" | "y" | "n" | "no terminal" | (() => Promise<string>);
 
 /** Runs the words after `batuta ctl`. */
 export async function runCtl(
@@ -134,13 +134,15 @@ function redirectProcess(clock: Clock, answer: Answer, write: (text: string) => 
     return bytes.length;
   };
   replace(Deno.stdout, "writeSync", writeSync);
-  const hasTerminal = answer === "y" || answer === "n";
+  const hasTerminal = answer !== "--yes" && answer !== "no terminal";
   replace(Deno.stdin, "isTerminal", () => hasTerminal);
   if (hasTerminal) {
     replace(Deno.stderr, "isTerminal", () => true);
     replace(Deno.stderr, "writeSync", writeSync);
-    const reply = (line: Uint8Array) => new TextEncoder().encodeInto(`${answer}\n`, line).written;
-    replace(Deno.stdin, "read", (line) => Promise.resolve(reply(line)));
+    replace(Deno.stdin, "read", async (line) => {
+      const reply = typeof answer === "string" ? answer : await answer();
+      return new TextEncoder().encodeInto(`${reply}\n`, line).written;
+    });
   }
   return cleanup;
 }

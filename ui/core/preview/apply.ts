@@ -3,13 +3,15 @@
 /** Applies the steps of a previewed plan and records the outcome of each step. @module */
 
 import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { State } from "../../../proto/gen/cosi/resource_pb.ts";
 import type { Api } from "../connection/api.ts";
-import { contentOf, toWire } from "./documents.ts";
+import { contentOf, fingerprint as fingerprintOf, toWire } from "./documents.ts";
 import { changesOf, type PreviewResult, wipedBy } from "./preview_result.ts";
 import { isWrite, type Markup, type Step, update, type Write } from "./steps.ts";
 import { ChangeSetService } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
 import { errorCodeOfStatus } from "../../../lib/rpc/grpc/status.ts";
 
 /**
@@ -70,14 +72,23 @@ export async function write(api: Api, step: Write, attempt = 1): Promise<void> {
   }
 }
 
+/** Whether a write changes the class or the size of a machine set. */
+function isResize({ type, before, after }: Write): boolean {
+  if (type.type !== MachineSet.type || !before || !after) return false;
+  const [now, next] = [before, after].map((set) =>
+    allocationOf(set as Resource<typeof MachineSet>)
+  );
+  return fingerprintOf([now]) !== fingerprintOf([next]);
+}
+
 /** After a plain write of a size, the server would choose the leaving machines again. */
-async function shrink(api: Api, step: Write, shown: ReadonlySet<string>): Promise<void> {
+async function resize(api: Api, step: Write, shown: ReadonlySet<string>): Promise<void> {
   const [client, changes] = [api.client(ChangeSetService), changesOf([step])];
   const { preview, fingerprint } = await client.plan({ changes });
   if (!wipedBy(preview?.actions ?? []).isSubsetOf(shown)) {
     throw new CodedError("conflict", "The change would wipe other machines than its preview named");
   }
-  const { plan, failure } = await client.apply({ changes, fingerprint });
+  const { plan, failure } = await client.apply({ changes, fingerprint, force: shown.size === 0 });
   const problem = plan?.preview?.problems[0] ?? failure;
   if (problem !== undefined) throw new CodedError(errorCodeOfStatus(problem.code), problem.text);
 }
@@ -92,9 +103,7 @@ export async function applyPreviewedPlan(
   const outcomes = plan.steps.map((step): Outcome => ({ step, status: "untried" }));
   const wiped = wipedBy(actions);
   const send = (step: Write): Promise<void> =>
-    step.type.type === MachineSet.type && step.before && step.after && wiped.size > 0
-      ? shrink(api, step, wiped)
-      : write(api, step);
+    isResize(step) ? resize(api, step, wiped) : write(api, step);
   let [tried, hasFailed] = [0, false];
   await forEachConcurrently(plan.steps, async (step, at) => {
     if (hasFailed || signal.aborted) return;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, ok } from "node:assert/strict";
+import { deepStrictEqual, match, ok } from "node:assert/strict";
 import { CodedError, type ErrorCode } from "../../../lib/base/errors.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { type Api, createApi } from "../connection/api.ts";
@@ -85,9 +85,11 @@ Deno.test("an edited size is written only if it wipes the machines of its previe
   const wiping = (id: string) => ({
     actions: [create(ActionSchema, { weight: Weight.DATA_LOSS, machines: [id] })],
   });
-  const step = creation(MachineSet, "w", {});
-  ok(step.after);
-  const plan = { steps: [{ ...step, before: step.after }] };
+  const [from, to] = [2, 1].map((machineCount) =>
+    creation(MachineSet, "w", { spec: { machineAllocation: { machineCount } } })
+  );
+  ok(from?.after && to);
+  const plan = { steps: [{ ...to, before: from.after }] };
   const shown = { ...await computePreview(api, { steps: [] }), plan, ...wiping("a") };
   deepStrictEqual(isSamePreview(shown, { ...shown, ...wiping("b") }), false);
   const applied: string[] = [];
@@ -96,7 +98,15 @@ Deno.test("an edited size is written only if it wipes the machines of its previe
       plan: () => ({ preview: wiping(id), fingerprint: id }),
       apply: ({ fingerprint }: { fingerprint: string }) => applied.push(fingerprint),
     });
-    await applyPreviewedPlan({ client } as unknown as Api, shown, AbortSignal.any([]), () => {});
+    for (const each of [shown, { ...shown, actions: [] }]) {
+      const [outcome] = await applyPreviewedPlan(
+        { client } as unknown as Api,
+        each,
+        AbortSignal.any([]),
+        () => {},
+      );
+      if (id === "b" || each !== shown) match(String(outcome?.error), /would wipe other machines/);
+    }
   }
   deepStrictEqual(applied, ["a"]);
 });
