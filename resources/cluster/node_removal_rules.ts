@@ -5,7 +5,6 @@
 import type { Metadata } from "../../lib/cosi/resource.ts";
 import type { MachineSetNodeSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import {
-  ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_MAY_LEAVE,
   ANNOTATION_REPLACE,
   ANNOTATION_REPLACES,
@@ -46,7 +45,7 @@ export const checkCancellation: Rule<typeof MachineSetNodeSpecSchema> = (
   );
 };
 
-/** The surplus of a set that keeps this node, and the machine that then leaves in its place. */
+/** The surplus of a set that keeps this node, and the machine that has taken its place. Both stay. */
 export function findSurplus(
   kept: Metadata,
   { find, list }: StateLookups,
@@ -56,7 +55,7 @@ export function findSurplus(
   const nodes = list(MachineSetNode, { [LABEL_MACHINE_SET]: set.metadata.id })
     .map(({ metadata }) => metadata.id === kept.id ? kept : metadata);
   const spare = countedNodes(nodes).find(({ annotations }) =>
-    annotations[ANNOTATION_REPLACES] === kept.id && !(ANNOTATION_MACHINE_LOCKED in annotations)
+    annotations[ANNOTATION_REPLACES] === kept.id
   );
   return { surplus: surplusOf(set, nodes), spare: spare?.id };
 }

@@ -19,7 +19,7 @@ export const OperationReason = defineReasons({
       "no machine is named for removal" +
       (locked && `, and locked machines cannot be removed: ${locked}`),
     description:
-      "A machine set has more machines than its size. They were locked when it shrank, or an older release had not chosen any yet. Batuta does not choose one later.",
+      "A machine set has more machines than its size. They were locked when it shrank, a removal was canceled after a successor had joined, or an older release had not chosen any yet. Batuta does not choose one later.",
     remedies: [Fitted.keepSurplus, {
       description:
         "Unlock the machines that are to leave, and name them with `ctl cluster scale --remove`.",

@@ -125,7 +125,8 @@ export function planAllocation(
   const changes = [
     nodesOf(resize.leaving).map((node) => removing(node, set, facts)),
     nodesOf(resize.returning).map(withoutRemoval),
-    members.flatMap(relabellingOf(set, facts)),
+    // A spare keeps its mark until its surplus is stored, or a crash would let a machine be chosen.
+    resize.unnamedSurplus > facts.unnamedSurplus ? [] : members.flatMap(relabellingOf(set, facts)),
   ].find(({ length }) => length > 0) ?? [
     ...admitting(departures.admitted, facts),
     ...lock === undefined ? [...replacing(set, facts), ...growing(set, facts)] : [],
@@ -250,7 +251,7 @@ function replacing(set: SetResource, facts: AllocationFacts): NodeChange[] {
     .map(({ old }) => ({ id: old.id, phase: "tearingDown" }));
 }
 
-/** A new machine records whose place it takes, so that a cancellation knows which one must leave. */
+/** A new machine records whose place it takes, so that a cancellation makes no machine leave. */
 function growing(set: SetResource, facts: AllocationFacts): NodeChange[] {
   const { members, supply, taken, cancelable } = facts;
   const hasClass = allocationOf(set) !== undefined;

@@ -33,6 +33,14 @@ export interface Resize {
   readonly unnamedSurplus: number;
 }
 
+/** The machines that have joined in the place of one whose removal was then canceled. */
+function listSpares(counted: readonly SetMember[]): Set<SetMember> {
+  const ids = new Set<string | undefined>(counted.map(({ id }) => id));
+  return new Set(
+    counted.filter(({ node }) => ids.has(node.metadata.annotations[ANNOTATION_REPLACES])),
+  );
+}
+
 /**
  * Chooses up to `count` groups, each of which makes a set smaller by one: a machine, or a machine
  * and its successor. The spare of a canceled removal is first, and nothing leaves in its place.
@@ -45,8 +53,8 @@ export function chooseLeaving(
   misfits: readonly string[] = [],
 ): SetMember[][] {
   const counted = inLeavingOrder(set, countedMembers(members), misfits);
-  const ids = new Set<string | undefined>(counted.map(({ id }) => id));
-  const isSpare = ({ node }: SetMember) => ids.has(node.metadata.annotations[ANNOTATION_REPLACES]);
+  const spares = listSpares(counted);
+  const isSpare = (member: SetMember) => spares.has(member);
   const replaced = new Map(replacementsOf(members).map(({ old, successor }) => [successor, old]));
   const groupOf = (member?: SetMember): SetMember[] =>
     member ? [member, ...groupOf(replaced.get(member))] : [];
@@ -64,14 +72,19 @@ export function chooseLeaving(
   return chosen.map(groupOf).filter(isUnlocked);
 }
 
-/** Chooses the machines that bring a set to its size, apart from new ones. */
+/**
+ * Chooses the machines that bring a set to its size, apart from new ones. A cancellation wipes
+ * nothing, so its spare stays as a surplus until a user names a machine.
+ */
 export function planResize(
   set: Resource<typeof MachineSet>,
   { members, misfits, unnamedSurplus, cancelable }: ResizeFacts,
 ): Resize {
   const surplus = surplusOf(set, nodesOf(members));
   if (surplus > 0) {
-    const groups = chooseLeaving(set, members, surplus - unnamedSurplus, misfits);
+    const spares = listSpares(countedMembers(members));
+    const groups = chooseLeaving(set, members, surplus - unnamedSurplus, misfits)
+      .filter((group) => !group.some((member) => spares.has(member)));
     return { leaving: groups.flat(), returning: [], unnamedSurplus: surplus - groups.length };
   }
   const returning = members.filter(({ id, isConnected, node }) =>

@@ -170,17 +170,23 @@ async function keepOthersLeaving(
   });
 }
 
-/** Raises the size of a set, unless a GitOps tool would lower it again. */
-async function growSet(operation: Operation, { metadata }: Node, by: number): Promise<string> {
+/**
+ * Raises the size of a set, unless a GitOps tool would lower it again. Such a set can still hold a
+ * spare above its size.
+ */
+async function growSet(
+  operation: Operation,
+  { metadata }: Node,
+  { surplus, spare }: ReturnType<typeof findSurplus>,
+): Promise<string> {
   const set = getNamed(operation.state, MachineSet, metadata.labels[LABEL_MACHINE_SET] ?? "");
-  const [name, size] = [`machine set "${set.metadata.id}"`, sizeOf(set) + by];
+  const [name, size] = [`machine set "${set.metadata.id}"`, sizeOf(set) + surplus];
   const cluster = peekResource(operation.state, Cluster, operation.cluster ?? "");
   const manager = managerOf(set.metadata) ?? (cluster && managerOf(cluster.metadata));
   if (manager !== undefined) {
-    throw refusal(
-      operation,
-      `${name} is full, and would remove a machine again; first raise its size to ${size} in ${manager}`,
-    );
+    const advice = `raise its size to ${size} in ${manager}`;
+    if (spare !== undefined) return `${name} is above its size; to keep both machines, ${advice}`;
+    throw refusal(operation, `${name} is full, and would remove a machine again; first ${advice}`);
   }
   if (!operation.dryRun) await keepOthersLeaving(operation, set.metadata.id, size);
   await writeFor(operation, "update", withSize(set, size));
@@ -202,19 +208,14 @@ function checkGitSource(operation: Operation, { metadata }: Node): void {
 }
 
 /**
- * Cancels a requested replacement, or a removal that has taken no irreversible step. If the set is
- * full, the machine that has taken this one's place leaves; without one, the set grows.
- *
- * @param reviewed The machine that the user has agreed to lose instead; empty for none.
+ * Cancels a requested replacement, or a removal that has taken no irreversible step. No other
+ * machine leaves for it: a full set grows.
  */
-export async function keep(operation: Operation, reviewed?: string): Promise<string[]> {
-  const { state, id, dryRun } = operation;
+export async function keep(operation: Operation): Promise<string[]> {
+  const { state, id, cluster = "", dryRun } = operation;
   const node = peekResource(state, MachineSetNode, id) ?? getNode(operation);
   const why = whyTooLate(node.metadata, lookupsOf(state));
   if (why !== undefined) throw refusal(operation, `the removal ${describeTooLate(why)}`);
-  if (reviewed !== undefined && reviewed !== (findDisplaced(operation) ?? "")) {
-    throw refusal(operation, "the machines of its set have changed since the plan; try again");
-  }
   const kept = withoutRemoval(node.metadata);
   const { surplus, spare } = findSurplus(kept, lookupsOf(state));
   const effects = ["it stays in its machine set"];
@@ -227,26 +228,16 @@ export async function keep(operation: Operation, reviewed?: string): Promise<str
     );
   }
   if (spare !== undefined) {
-    effects.push(
-      surplus > 0
-        ? `${spare} has taken its place, and is drained and wiped`
-        : `${spare} has joined its set already`,
-    );
-  } else if (surplus > 0) {
-    effects.push(await growSet(operation, node, surplus));
+    const remove = sh`batuta ctl cluster scale ${cluster} --remove ${spare}`;
+    effects.push(`${spare} has joined in its place and stays too, until "${remove}" wipes it`);
+  }
+  if (surplus > 0) {
+    effects.push(await growSet(operation, node, { surplus, spare }));
     if (dryRun) return effects;
   }
   await writeFor(operation, "update", draftOf(MachineSetNode, kept, node));
   await withdrawDataWipe(operation);
   return effects;
-}
-
-/** The machine that leaves, if any, when {@linkcode keep} keeps this one. */
-export function findDisplaced({ state, id }: Operation): string | undefined {
-  const node = peekResource(state, MachineSetNode, id)?.metadata;
-  if (node === undefined) return undefined;
-  const { surplus, spare } = findSurplus(withoutRemoval(node), lookupsOf(state));
-  return surplus > 0 ? spare : undefined;
 }
 
 /** Wipes a cluster member by removing it from its cluster, the only way that is safe for etcd. */

@@ -8,13 +8,13 @@ import {
   MachineSetNode,
   NodeForceDestroyRequest,
 } from "../../../resources/cluster/machine_set.ts";
+import { withoutRemoval } from "../../../resources/cluster/node_removal.ts";
 import {
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_MANAGED_BY_GITOPS,
   ANNOTATION_MAY_DRAIN,
   ANNOTATION_MAY_LEAVE,
   ANNOTATION_REPLACE,
-  ANNOTATION_REPLACES,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
@@ -163,24 +163,19 @@ Deno.test("a crash during a cancellation takes no other machine back", async () 
   }
 });
 
-Deno.test("a cancellation removes the machine that has taken the place, unless that is locked", async () => {
+Deno.test("a cancellation keeps the machine that has taken the place, whoever writes it", async () => {
   for (const start of [wipeMember, (on: Parameters<typeof keep>[0]) => replace(on, "")]) {
-    for (const isLocked of [false, true]) {
+    for (const isBare of [false, true]) {
       await using pool = await startPool();
       await pool.reconcile(() => start(pool.on(1)));
+      await pool.edit(4, { finalizers: ["test"] });
       await pool.setReady(4, true);
       await pool.setReady(1, false);
-      if (isLocked) {
-        await pool.edit(4, {
-          annotations: { ...LOCKED.annotations, [ANNOTATION_REPLACES]: uuid(1) },
-        });
-      }
-      await rejects(keep(pool.on(1), isLocked ? uuid(4) : ""), /changed since the plan/);
-      match(
-        String(await keep(pool.on(1), isLocked ? "" : uuid(4))),
-        isLocked ? /raised to 4/ : /4 has taken its place/,
-      );
-      strictEqual(await pool.reconcile(), isLocked ? "4: 1 2 3 4" : "3: 1 2 3 4-");
+      const { metadata } = getNamed(pool.state, MachineSetNode, uuid(1));
+      const kept = draftOf(MachineSetNode, withoutRemoval(metadata), { spec: {} });
+      await (isBare ? writeFor(pool.on(1), "update", kept) : keep(pool.on(1)));
+      for (const _ of "ab") strictEqual(await pool.reconcile(), `${isBare ? 3 : 4}: 1 2 3 4`);
+      strictEqual(await pool.reconcile(() => pool.scale({ remove: [uuid(4)] })), "3: 1 2 3 4-");
     }
   }
 });

@@ -33,7 +33,7 @@ import { type Operation, type OperationParts, refusal, withFingerprint } from ".
 import { wipeDisks } from "./disks.ts";
 import { checkHealth, healthReaderOf } from "./health.ts";
 import { followTask, planTask, startTask } from "./lifecycle.ts";
-import { findDisplaced, keep, replace, setLocked, wipeMember } from "./membership.ts";
+import { keep, replace, setLocked, wipeMember } from "./membership.ts";
 import { returnToService, takeOutOfService } from "./out_of_service.ts";
 import { powerOn, reboot, shutDown } from "./power.ts";
 import { previewRelease, release, requireDead } from "./release.ts";
@@ -152,17 +152,7 @@ export function createOperationService(parts: OperationParts): Service {
       })(request, call),
       leftByRelease: previewRelease(parts.state, readId("machine", request.machine)),
     }),
-    cancelReplacement: (request, call) => {
-      const machine = readId("machine", request.machine);
-      const operation = begin(parts, call, "keep", { ...request, machine });
-      return withClusterMutex(
-        operation,
-        async () => ({
-          alsoWipes: findDisplaced(operation) ?? "",
-          effects: await keep(operation, request.alsoWipes),
-        }),
-      );
-    },
+    cancelReplacement: write("keep", keep),
     wipe: erase(
       "wipe",
       (operation, { disks, dataDisks, zeroes }) => {

@@ -174,7 +174,7 @@ async function resize({ after, nowMs }: PreviewContext, set: SetResource): Promi
   if ((await predictResize(after, set, nowMs)).unnamedSurplus > 0) {
     return [{
       text:
-        `${id} stays larger than ${size}: locked machines do not leave, and none is chosen later.`,
+        `${id} stays larger than ${size}: locked and kept machines do not leave, and none is chosen later.`,
     }];
   }
   const count = countMissing(set, membersOf(after, set, nowMs));

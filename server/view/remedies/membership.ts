@@ -144,7 +144,7 @@ export function cancelRemovals({ machines }: Situation): Remedy[] {
     commandRemedy(
       `Keep ${namesOf(machine)} in its cluster.`,
       ["machine", "wipe", machine.id, "--cancel"],
-      { loss: "change", loses: "the removal; the command asks before it wipes a successor" },
+      { loss: "change", loses: "the removal" },
       [machine],
     )
   );
@@ -157,7 +157,7 @@ export function cancelReplacements({ machines }: Situation): Remedy[] {
       commandRemedy(
         `Cancel the replacement of ${namesOf(machine)}.`,
         ["machine", "replace", machine.id, "--cancel"],
-        { loss: "change", loses: "the replacement; the command asks before it wipes a successor" },
+        { loss: "change", loses: "the replacement" },
         [machine],
       )
     );

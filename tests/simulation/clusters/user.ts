@@ -20,7 +20,12 @@ import {
 } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetAllocation } from "../../../resources/cluster/machine_set_statuses.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
-import { ANNOTATION_REPLACE, LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import {
+  ANNOTATION_REPLACE,
+  ANNOTATION_REPLACES,
+  LABEL_CLUSTER,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
 import { approveWaits } from "../world/approvals.ts";
 import { createCluster, createSet, LAYOUT, plugIn } from "../world/cluster.ts";
 import type { RolloutSite } from "../world/site.ts";
@@ -169,12 +174,17 @@ export async function resolveBlockers(site: RolloutSite): Promise<void> {
       node.metadata;
     const reason =
       peekResource(state, MachineSetAllocation, labels[LABEL_MACHINE_SET] ?? "")?.spec.reason ?? "";
+    // The reason may be older than a successor, which a cancellation would leave above the size.
+    const lacksSuccessor = reason.startsWith(`${id} waits for`) &&
+      site.list(MachineSetNode).every(({ metadata }) =>
+        metadata.annotations[ANNOTATION_REPLACES] !== id
+      );
     if (phase === "running" && lost.includes(id)) await removeNode(site, node);
     else if (lost.includes(id) && peekResource(state, ClusterMachine, id) !== undefined) {
       site.world.command(`releases ${id}`);
       await putResource(state, NodeForceDestroyRequest, { id, spec: {} });
     } else if (
-      named !== undefined && (lost.includes(named) || reason.startsWith(`${id} waits for`))
+      named !== undefined && (lost.includes(named) || lacksSuccessor)
     ) {
       site.world.command(`keeps ${id}`);
       await replaceResource(state, MachineSetNode, node, { spec: {}, annotations });

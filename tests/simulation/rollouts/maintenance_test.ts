@@ -133,12 +133,9 @@ scenario(
     await fixture.ctl("rollout pause");
     await fixture.ctl("machine replace worker-1 --no-wait");
     await site.until("the successor is ready", () => successor.isReady);
+    await expectOutput(fixture, "machine replace worker-1 --cancel", /stays too/);
     losses.erasable.add(successor.id);
-    await expectOutput(
-      fixture,
-      "machine replace worker-1 --cancel",
-      /has taken its place, and is drained and wiped/,
-    );
+    await fixture.ctl("cluster scale one --remove spare-1 --no-wait");
     await fixture.ctl("rollout resume --no-wait");
     await settle(fixture, "the successor leaves", () => listWorkers() === "worker-1,worker-2");
 
@@ -147,13 +144,11 @@ scenario(
     let canceling: Promise<unknown> | undefined;
     site.onStep.push(() => {
       if (successor.config === undefined) return;
-      canceling ??= site.server?.api.machines.cancelReplacement({
-        machine,
-        alsoWipes: successor.id,
-      });
+      canceling ??= site.server?.api.machines.cancelReplacement({ machine });
     });
     await expectOutput(fixture, "machine replace worker-1", /replacement was canceled/, FAILED);
     await canceling;
+    await fixture.ctl("cluster scale one --remove spare-1 --no-wait");
     await fixture.ctl("rollout resume --no-wait");
     await settle(fixture, "the successor leaves", () => listWorkers() === "worker-1,worker-2");
 

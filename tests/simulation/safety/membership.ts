@@ -32,7 +32,7 @@ import {
 } from "../server/client.ts";
 import type { Content, Disk } from "../world/disks.ts";
 import type { Cause, Ledger } from "./ledger.ts";
-import { idsIn, type Machine } from "../world/machine.ts";
+import type { Machine } from "../world/machine.ts";
 import type { User } from "./user.ts";
 import { CLUSTER, labelsOf, setOf } from "../world/world.ts";
 
@@ -290,12 +290,7 @@ export class Membership {
       return await this.scale(isControlPlane, user.sizeOf(isControlPlane) + 1);
     }
     world.note(plan.effects.join("; "));
-    const { alsoWipes } = plan;
-    const outcome = await this.#erase(
-      idsIn(alsoWipes),
-      "scale-down",
-      ({ machines }) => machines.cancelReplacement({ machine: id, alsoWipes }),
-    );
+    const outcome = await this.#send(({ machines }) => machines.cancelReplacement({ machine: id }));
     ledger.cancel(id, outcome);
     return outcome;
   }

@@ -110,7 +110,7 @@ export async function planCalls(
     };
   }
   const { method, flags = [], weight }: Operation = OPERATIONS[verb];
-  const reviewed = new Map<string, { alsoWipes: string; fingerprint: string }>();
+  const reviewed = new Map<string, { fingerprint: string }>();
   // The dry runs of several replacements all name the same free machine.
   const sharesSuccessor = verb === "Replace" && rows.length > 1;
   const ask = ({ id }: MachineRow, dryRun: boolean) =>
@@ -128,7 +128,7 @@ export async function planCalls(
     const reply = await ask(row, true).catch(formatError);
     answers.set(row, typeof reply === "string" ? reply : reply.effects);
     if (typeof reply === "string" || sharesSuccessor) return;
-    reviewed.set(row.id, { alsoWipes: reply.alsoWipes, fingerprint: reply.fingerprint });
+    reviewed.set(row.id, { fingerprint: reply.fingerprint });
   });
   const skipped: string[] = [];
   const weakened = new Set<string>();
@@ -176,7 +176,7 @@ export async function planCalls(
     follow: taken.map(machineRef),
     independent: true,
     skipped,
-    weight: reviewed.values().some(({ alsoWipes }) => alsoWipes) ? "dataLoss" as const : weight,
+    weight,
   };
   const leaving = verb === "Replace" || verb === "Remove from cluster" ? taken : [];
   return await withOwners(api, plan, MachineSetNode, ...leaving.map(({ id }) => id));
