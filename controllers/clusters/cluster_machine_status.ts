@@ -60,6 +60,7 @@ import {
   ownApiServer,
 } from "../shared/kubernetes_target.ts";
 import { type HealthFacts, healthOf, type MachineHealth, SILENCE_MS } from "./machine_health.ts";
+import { DOWNTIME_INPUTS, findOrderedDowntime } from "./ordered_downtime.ts";
 import { isObserved } from "../shared/observed.ts";
 import { ConfigRollback } from "../../resources/config/config_rollback.ts";
 import { isBeingRemoved } from "../../resources/cluster/node_removal.ts";
@@ -86,17 +87,21 @@ const INPUTS = {
   node: one(MachineSetNode),
   link: one(Link),
   request: one(DisruptionRequest),
+  ...DOWNTIME_INPUTS,
   ...KUBERNETES_TARGET_INPUTS,
 };
 
 /** The interval at which an API server that is not ready is asked again, in ms. */
 const API_POLL_MS = 1_000;
 
+type Optional = "request" | keyof typeof DOWNTIME_INPUTS;
+
 /** The inputs of the status, besides the ClusterMachine. */
 export type ClusterMachineStatusFacts =
   & Partial<ReturnType<typeof failureTimesOf>>
-  & Omit<FactsOf<typeof INPUTS>, "kubernetes" | "request">
-  & Partial<Pick<FactsOf<typeof INPUTS>, "request">>
+  & Omit<FactsOf<typeof INPUTS>, "kubernetes" | Optional>
+  & Partial<Pick<FactsOf<typeof INPUTS>, Optional>>
+  & { readonly moment?: Moment }
   & ReturnType<typeof silenceOf>
   & Pick<HealthFacts, "apiFailure">;
 
@@ -173,6 +178,7 @@ export function planClusterMachineStatus(
   const { machine, config, applied, identity, silentMs, silentSinceMs, current } = facts;
   const isLeaving = isBeingRemoved(clusterMachine.metadata, facts.node?.metadata);
   const health = healthOf(facts);
+  const downtime = facts.moment && findOrderedDowntime(facts, health, facts.moment);
   const ready = health.isReady && !isLeaving;
   const lastConfigError = applied?.spec.lastConfigError || config?.spec.generationError || "";
   const hasFailed = lastConfigError !== "" || facts.rollback?.spec.restored !== undefined;
@@ -209,6 +215,7 @@ export function planClusterMachineStatus(
       silentSince: silentSinceMs === undefined ? undefined : timestampFromMs(silentSinceMs),
       unreadySince: facts.unreadySince,
       degradedSince: health.isReady ? undefined : facts.degradedSince,
+      orderedDownSince: downtime?.since,
       ...provisionOf(facts),
     },
     labels: {
@@ -219,6 +226,7 @@ export function planClusterMachineStatus(
     annotations: annotationsOf(clusterMachine, facts, health),
     // A leaving machine need not be ready. Its removal reports its own reasons.
     ...(health.reason === undefined || isLeaving ? {} : { waiting: health.reason }),
+    ...downtime && { retryAfterMs: downtime.remainingMs },
     ...(facts.apiFailure === undefined ? {} : { retryAfterMs: API_POLL_MS }),
     // No event marks the end of the grace period, so requeue for it.
     ...(silentSinceMs !== undefined && silentMs < SILENCE_MS

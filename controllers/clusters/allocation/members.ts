@@ -24,7 +24,7 @@ import {
   LABEL_CONNECTED,
 } from "../../../resources/labels.ts";
 import { etcdFaultOf, isEtcdMember } from "../../safety/etcd/etcd_health.ts";
-import { storedCondition } from "../../safety/evidence/condition.ts";
+import { type DownCause, whyDown } from "../../safety/evidence/why_down.ts";
 import type { Domains } from "../../shared/failure_domains.ts";
 import { leaveFirstOf } from "../../../resources/cluster/set_allocation.ts";
 import { machineLockOf } from "../../safety/guards/slot_state.ts";
@@ -37,7 +37,7 @@ export interface SetMember {
   readonly membership: "staying" | "removed" | "leaving";
   readonly isConnected: boolean;
   readonly isReady: boolean;
-  /** It reports that it is not ready, but still serves or is not broken yet. */
+  /** It is not ready, but still serves, is down for an operation, or is not broken yet. */
   readonly isUnsettled?: boolean;
   readonly isLocked: boolean;
   /** Set while a risk of its removal or replacement is not acknowledged. */
@@ -60,6 +60,9 @@ export function withDomains(members: SetMember[], domains: Domains | undefined):
   return members.map((member) => ({ ...member, domain: domains.byMachine.get(member.id) ?? "" }));
 }
 
+/** A machine does not return from these by itself. */
+const STAYS_DOWN: readonly (DownCause | undefined)[] = ["failed", "outOfService"];
+
 /** Joins the nodes of a set with their machines and statuses. */
 export function setMembersOf(
   nodes: readonly Resource<typeof MachineSetNode>[],
@@ -80,9 +83,8 @@ export function setMembersOf(
       membership: phase === "running" ? "staying" : mayLeave ? "leaving" : "removed",
       isConnected: status !== undefined && LABEL_CONNECTED in status.metadata.labels,
       isReady: status?.spec.ready === true,
-      isUnsettled: status?.spec.degradedSince !== undefined ||
-        status?.spec.unreadySince !== undefined &&
-          storedCondition(status.spec, nowMs) === "unknown",
+      isUnsettled: status?.spec.ready === false &&
+        !STAYS_DOWN.includes(whyDown(status.spec, nowMs)),
       isLocked: machineLockOf(node.metadata) !== undefined,
       etcd: etcdOf(status),
     };
@@ -95,8 +97,8 @@ export function nodesOf(members: readonly SetMember[]): Metadata[] {
 }
 
 /**
- * Whether a machine passes the queue of its set: it is broken, or unreachable. The guards then read
- * an unreachable machine's Lease, and hold it like a healthy one unless that has expired.
+ * Whether a machine passes the queue of its set: it has failed, or is off and out of service. The guards
+ * then read an unreachable machine's Lease, and hold it like a healthy one unless that has expired.
  */
 export function skipsQueue({ isReady, isUnsettled }: SetMember): boolean {
   return !isReady && !isUnsettled;
