@@ -67,7 +67,9 @@ export async function exchange(
     }
     await Promise.race([
       client.pass(head, server, "close"),
-      sending.then(() => isOver ? undefined : server.pass(NOTHING, client, "close")),
+      // A server that has closed takes no more input, but its last output may still be on the way.
+      sending.then(() => isOver ? undefined : server.pass(NOTHING, client, "close"))
+        .catch(() => client.discard()),
     ]);
     return false;
   } catch {

@@ -81,6 +81,11 @@ export class Peer {
     void this.stream.closeWrite().catch(() => {});
     // A body transfer in progress uses the reader until it notices that its destination is closed.
     if (this.#sink !== undefined) await new Promise<void>((resolve) => this.#onPassed = resolve);
+    await this.discard();
+  }
+
+  /** Discards incoming data until the peer disconnects, or has sent too much. */
+  async discard(): Promise<void> {
     for (let dropped = 0; dropped < MAX_DROPPED_BYTES && await this.hasMore();) {
       dropped += this.reader.unreadBytes;
       this.reader.skip(this.reader.unreadBytes);
