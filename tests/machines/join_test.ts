@@ -14,7 +14,7 @@ import { askClient, clientTest } from "../support/ask_client.ts";
 type Answer = Readonly<Record<string, unknown>>;
 
 const secret = "made-for-this-test";
-const candidates = [secret, "", "another", `v3:${secret}`];
+const candidates = [secret, "", "another", `v9:${secret}`];
 
 function assertReads(text: string, answer: Answer): void {
   const token = parseJoinToken(text);
@@ -37,7 +37,7 @@ clientTest("join tokens are written and read as the client does", async () => {
       assertReads(encodeJoinToken(token), await askClient({ token: { ...token, candidates } }));
     }
   }
-  for (const text of [secret, `v3:${secret}`]) {
+  for (const text of [secret, `v9:${secret}`]) {
     assertReads(text, await askClient({ token: { text, candidates } }));
   }
   for (
