@@ -129,7 +129,7 @@ export const RiskReason = defineReasons({
     approve("Approve the risk, if another machine takes over the address."),
   ),
   DeletionProtected: risk(
-    "A client without a plan, such as Terraform or omnictl, deletes machines of a cluster with deletion protection: a whole machine set, half of the control planes, or ten machines at once.",
+    "A client without a plan, such as Terraform or omnictl, removes a whole machine set or half of the control planes from a cluster with deletion protection, or deletes ten of its machines at once by name.",
     "Stop the client, and cancel the removal of each machine.",
     approve("Approve the risk, if the machines are to leave."),
   ),

@@ -32,8 +32,9 @@ import { hasChanged } from "../../resources/rules.ts";
 import { predictResize } from "../view/preview/resize.ts";
 import type { PlannedResize, Requester, Step, Trial } from "../view/preview/trial.ts";
 import { lookupsOf } from "../../controllers/shared/state_lookups.ts";
+import { asUnplanned } from "./unplanned_removals.ts";
 
-interface Client extends Pick<Requester, "caller"> {
+interface Client extends Pick<Requester, "caller" | "isUnplanned"> {
   readonly state: StateCore;
   readonly policy: AccessPolicy;
 }
@@ -124,7 +125,7 @@ function checkCurrent(state: StateCore, resize: PlannedResize): void {
  * @throws CodedError with the detail `isPartial` if something was written.
  */
 export function writeResize(
-  { state, policy, caller }: Client,
+  { state, policy, caller, isUnplanned }: Client,
   resize: PlannedResize,
   size: { check(): void; write(): Promise<void> },
 ): Promise<void> {
@@ -132,8 +133,10 @@ export function writeResize(
   const writeNodes = (ids: readonly string[], nextOf: typeof removalOf) =>
     allFinished(ids.map((id) =>
       retryOnConflict(async () => {
-        const next = nextOf(state, resize, id);
-        if (next === undefined) return;
+        const wanted = nextOf(state, resize, id);
+        if (wanted === undefined) return;
+        const isMarked = isUnplanned && wanted.phase === "tearingDown";
+        const next = isMarked ? asUnplanned(state, wanted) : wanted;
         const draft = draftOf(MachineSetNode, next, { spec: {} });
         const record = policy.record?.("update", next, caller, draft);
         await state.update(draft);

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { wasConfigured } from "../../controllers/config/install/installation_plan.ts";
+import { mayHaveData } from "../../controllers/clusters/allocation/unplanned_removals.ts";
 import { riskOfSetRemoval } from "../../controllers/safety/risk/unplanned_removals.ts";
 import { riskIdOf } from "../../controllers/safety/risk_decision.ts";
 import { CodedError } from "../../lib/base/errors.ts";
@@ -22,11 +22,9 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { protectsMachines } from "../../resources/cluster/deletion_protection.ts";
 import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { unplannedStageOf, withUnplannedStage } from "../../resources/cluster/node_removal.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { RISK_POLICY_ID, RiskAcknowledgement, RiskPolicy } from "../../resources/risk/risk.ts";
 import { isBrowser } from "../api/browsers.ts";
-import { MachineRestoreCheck, mayBeMember } from "../../resources/backup/restore_check.ts";
 
 /** The stored metadata, if the resource is of this type and is not being deleted. */
 function findRunning(
@@ -38,11 +36,9 @@ function findRunning(
   return metadata?.phase === "running" ? metadata : undefined;
 }
 
-/** A machine that was never configured has nothing to lose. */
 function isProtectedNode(state: StateView, node: Metadata | undefined): node is Metadata {
   return node !== undefined &&
-    (wasConfigured(peekResource(state, ClusterMachineConfigStatus, node.id)) ||
-      mayBeMember(peekResource(state, MachineRestoreCheck, node.id)?.spec)) &&
+    mayHaveData(state, node.id) &&
     protectsMachines(
       peekResource(state, Cluster, node.labels[LABEL_CLUSTER] ?? "")?.metadata,
       peekResource(state, RiskPolicy, RISK_POLICY_ID),
@@ -71,6 +67,11 @@ export function checkUnplannedRemoval(state: StateView, ref: Ref): void {
     `Cannot delete machine set "${set.id}" without an approval: ${risk.reason.message}; ` +
       `${risk.advice}, or run "${sh`batuta ctl rollout approve ${id}`}" and delete it again`,
   );
+}
+
+/** The metadata of a node's unplanned removal, with the mark if the node is protected. */
+export function asUnplanned(state: StateView, removed: Metadata): Metadata {
+  return isProtectedNode(state, removed) ? withUnplannedStage(removed, "pending") : removed;
 }
 
 /** Starts an unplanned deletion, like `State.teardown`. The mark and the phase are one write. */

@@ -95,12 +95,10 @@ function annotating({ id, node }: SetMember, ...keys: readonly string[]): NodeCh
   return { id, annotations: { ...node.metadata.annotations, ...added } };
 }
 
-/** A listed machine is surplus only if a write without a plan has just given its set a class. */
+/** A plan names its machines when it writes a size, so no plan has shown one that is chosen here. */
 function removing(node: Metadata, set: SetResource, { isProtected }: AllocationFacts): Metadata {
   const next = scaledDown(node, sizeOf(set));
-  return isProtected && !(LABEL_FROM_CLASS in node.labels)
-    ? withUnplannedStage(next, "pending")
-    : next;
+  return isProtected ? withUnplannedStage(next, "pending") : next;
 }
 
 /** A lock refuses a deletion, but not a smaller size, whose removals therefore wait here. */

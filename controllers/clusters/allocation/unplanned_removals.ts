@@ -4,9 +4,10 @@
  * Decides whether the unplanned removals of a protected cluster are a scale-down, or need an approval.
  *
  * Clients such as Terraform delete a cluster node by node, and each deletion alone looks like a
- * scale-down. So a removal starts only when no further one has arrived for a while. The decision is
- * stored on the nodes, and a hold lasts also if the removals no longer meet its condition: canceling
- * one of them must not start the others.
+ * scale-down. So a removal starts only when no further one has arrived for a while. A smaller size
+ * names its whole loss at once, and is judged without that wait. The decision is stored on the nodes,
+ * and a hold lasts also if the removals no longer meet its condition: canceling one of them must not
+ * start the others.
  *
  * @module
  */
@@ -30,13 +31,21 @@ import {
   unplannedStageOf,
   withUnplannedStage,
 } from "../../../resources/cluster/node_removal.ts";
-import { LABEL_CLUSTER, LABEL_FROM_CLASS, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import {
+  ANNOTATION_SCALED_DOWN,
+  LABEL_CLUSTER,
+  LABEL_FROM_CLASS,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
 import { RISK_POLICY_ID, RiskAcknowledgement, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { findHeldRemovals } from "../../safety/risk/unplanned_removals.ts";
 import { riskIdOf } from "../../safety/risk_decision.ts";
 import type { NodePort } from "./node_port.ts";
 import { isReleased } from "../../../resources/cluster/release.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineRestoreCheck, mayBeMember } from "../../../resources/backup/restore_check.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { wasConfigured } from "../../config/install/installation_plan.ts";
 
 /** In a protected cluster, a removal without a plan waits this long for further ones. @limit Rollouts */
 const FURTHER_DELETIONS_MS = 30_000;
@@ -53,8 +62,8 @@ export interface RemovalFacts extends Moment {
   readonly isProtected: boolean;
   readonly sets: readonly Metadata[];
   readonly nodes: readonly Metadata[];
-  /** The machines that a user has released. */
-  readonly released: ReadonlySet<string>;
+  /** The machines that a user has released, or that have no data. */
+  readonly exempt: ReadonlySet<string>;
   /** The IDs of the approved risks. */
   readonly approved: readonly string[];
 }
@@ -67,22 +76,23 @@ export interface RemovalDecision {
 
 /** Decides on all unplanned removals of a cluster together. */
 export function planUnplannedRemovals(facts: RemovalFacts): RemovalDecision {
-  const { cluster, isProtected, sets, nodes, released, approved } = facts;
+  const { cluster, isProtected, sets, nodes, exempt, approved } = facts;
   const isApproved = findHeldRemovals(nodes).some(({ risk }) =>
     approved.includes(riskIdOf(cluster, risk))
   );
   const lasting = new Set(sets.filter(({ phase }) => phase === "running").map(({ id }) => id));
   const unplanned = nodes.filter((node) => unplannedStageOf(node) !== undefined);
   const open = unplanned.filter((node) =>
-    isProtected && lasting.has(node.labels[LABEL_MACHINE_SET] ?? "") && !released.has(node.id) &&
+    isProtected && lasting.has(node.labels[LABEL_MACHINE_SET] ?? "") && !exempt.has(node.id) &&
     !(isApproved && unplannedStageOf(node) === "held")
   );
   const stages = new Map<string, UnplannedStage | undefined>(
     unplanned.map(({ id }) => [id, undefined]),
   );
-  const isHeld = open.some((node) => unplannedStageOf(node) === "held") || open.length >= MANY ||
+  const deleted = open.filter((node) => !isResized(node));
+  const isHeld = open.some((node) => unplannedStageOf(node) === "held") || deleted.length >= MANY ||
     sets.some((set) => isLost(set, open, facts));
-  const leftMs = open.filter((node) => unplannedStageOf(node) === "pending").reduce(
+  const leftMs = deleted.filter((node) => unplannedStageOf(node) === "pending").reduce(
     (most, { updated }) =>
       // The absolute value keeps a clock that was set back from blocking the removal.
       Math.max(most, FURTHER_DELETIONS_MS - Math.abs(listenedMs(facts, instantMs(updated)))),
@@ -94,6 +104,11 @@ export function planUnplannedRemovals(facts: RemovalFacts): RemovalDecision {
   return { stages, ...!isHeld && leftMs > 0 && { retryAfterMs: leftMs } };
 }
 
+/** Whether a machine of a class leaves for a smaller size, and not by its name. */
+function isResized({ labels, annotations }: Metadata): boolean {
+  return ANNOTATION_SCALED_DOWN in annotations && LABEL_FROM_CLASS in labels;
+}
+
 /** Whether the removals take all machines of a set, or at least half of the control planes. */
 function isLost(set: Metadata, open: readonly Metadata[], { nodes, nowMs }: RemovalFacts): boolean {
   const isMember = ({ labels }: Metadata): boolean => labels[LABEL_MACHINE_SET] === set.id;
@@ -102,12 +117,19 @@ function isLost(set: Metadata, open: readonly Metadata[], { nodes, nowMs }: Remo
   const writtenMs = instantMs(set.updated);
   const isOlder = ({ created }: Metadata): boolean => instantMs(created) < writtenMs;
   // A sync that trades listed machines for a class may get new ones before it deletes the old ones.
-  const isTraded = nowMs - writtenMs < SYNC_MS && leaving.every(isOlder);
+  const isTraded = nowMs - writtenMs < SYNC_MS && leaving.every(isOlder) &&
+    !leaving.some(isResized);
   const staying = nodes.filter((node) =>
     isMember(node) && node.phase === "running" &&
     (!isTraded || isOlder(node) || !(LABEL_FROM_CLASS in node.labels))
   );
   return staying.length <= (isControlPlane(set) ? leaving.length : 0);
+}
+
+/** A machine that was never configured has nothing to lose. */
+export function mayHaveData(state: StateView, machine: string): boolean {
+  return wasConfigured(peekResource(state, ClusterMachineConfigStatus, machine)) ||
+    mayBeMember(peekResource(state, MachineRestoreCheck, machine)?.spec);
 }
 
 function readFacts(state: StateView, cluster: string, clock: Clock): RemovalFacts {
@@ -122,9 +144,9 @@ function readFacts(state: StateView, cluster: string, clock: Clock): RemovalFact
     ),
     sets: listResources(state, MachineSet, labels).map(({ metadata }) => metadata),
     nodes,
-    released: new Set(
+    exempt: new Set(
       nodes.filter((metadata) =>
-        isReleased(
+        !mayHaveData(state, metadata.id) || isReleased(
           peekResource(state, NodeForceDestroyRequest, metadata.id),
           { metadata },
           peekResource(state, ClusterMachine, metadata.id),

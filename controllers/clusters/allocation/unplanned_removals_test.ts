@@ -6,6 +6,7 @@ import type { Metadata } from "../../../lib/cosi/resource.ts";
 import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
+  ANNOTATION_SCALED_DOWN,
   ANNOTATION_UNPLANNED_REMOVAL,
   LABEL_FROM_CLASS,
   LABEL_MACHINE_SET,
@@ -16,16 +17,27 @@ import { fakeSet } from "./testing.ts";
 import { planUnplannedRemovals, type RemovalFacts } from "./unplanned_removals.ts";
 
 const NOW_MS = 100_000_000;
-const STAGES: Readonly<Record<string, string>> = { p: "pending", a: "allowed", h: "held" };
+const STAGES: Readonly<Record<string, string>> = {
+  p: "pending",
+  a: "allowed",
+  h: "held",
+  z: "pending",
+};
 
-/** One letter for each node: `s` stays, `n` is new from a class, `x` has a plan, and the stages. */
+/**
+ * One letter for each node: `s` stays, `n` is new from a class, `x` has a plan, `z` leaves for a
+ * size, and the stages.
+ */
 function nodesOf(set: string, letters: string): Metadata[] {
   return [...letters].map((letter, at) => {
     const stage = STAGES[letter];
     const { metadata } = fakeResource(MachineSetNode, `${set}-${at}`, {}, {
       phase: "sn".includes(letter) ? "running" : "tearingDown",
-      labels: { [LABEL_MACHINE_SET]: set, ...letter === "n" && { [LABEL_FROM_CLASS]: "" } },
-      annotations: stage ? { [ANNOTATION_UNPLANNED_REMOVAL]: stage } : {},
+      labels: { [LABEL_MACHINE_SET]: set, ..."nz".includes(letter) && { [LABEL_FROM_CLASS]: "" } },
+      annotations: {
+        ...stage && { [ANNOTATION_UNPLANNED_REMOVAL]: stage },
+        ...letter === "z" && { [ANNOTATION_SCALED_DOWN]: "0" },
+      },
     });
     const created = timestampFromMs(letter === "n" ? NOW_MS - 61_000 : 1);
     return { ...metadata, created, updated: timestampFromMs(NOW_MS - 60_000) };
@@ -40,7 +52,7 @@ function decide(planes: string, workers: string, facts: Partial<RemovalFacts> = 
     isProtected: true,
     sets: ["planes", "workers"].map((id) => ({ ...fakeSet(undefined, id).metadata, updated })),
     nodes: [...nodesOf("planes", planes), ...nodesOf("workers", workers)],
-    released: new Set(),
+    exempt: new Set(),
     approved: [],
     nowMs: NOW_MS,
     ...facts,
@@ -76,6 +88,20 @@ Deno.test("a removal waits 30 seconds for further ones, while the server can hea
   strictEqual(decide("sss", "pss", { listening }), "p");
 });
 
+Deno.test("a smaller size does not wait, and is held only for a set or half of the control planes", () => {
+  for (
+    const [planes, workers, expected] of [
+      ["zss", "zzzzzzzzzzzs", "aaaaaaaaaaaa"],
+      ["sss", "zznn", "aa"],
+      ["sss", "zzz", "hhh"],
+      ["zzs", "", "hh"],
+    ] as const
+  ) {
+    const stages = decide(planes, workers, { nowMs: NOW_MS - 60_000 });
+    strictEqual(stages, expected, `${planes} ${workers}`);
+  }
+});
+
 Deno.test("an approval covers exactly the machines that were held", () => {
   const approved = findHeldRemovals(nodesOf("workers", "hh")).map(({ risk }) =>
     riskIdOf("c", risk)
@@ -86,6 +112,6 @@ Deno.test("an approval covers exactly the machines that were held", () => {
 });
 
 Deno.test("a release and the end of the protection end a hold", () => {
-  strictEqual(decide("sss", "hh", { released: new Set(["workers-0"]) }), "-h");
+  strictEqual(decide("sss", "hh", { exempt: new Set(["workers-0"]) }), "-h");
   strictEqual(decide("sss", "hp", { isProtected: false }), "--");
 });

@@ -29,7 +29,7 @@ export function findHeldRemovals(nodes: readonly Metadata[]): LocatedRisk[] {
   const cancel = sh`batuta ctl machine wipe ${first.id} --cancel`;
   const risk = {
     reason: RiskReason.DeletionProtected(
-      `the cluster has deletion protection, and deletions without a plan would wipe ${
+      `the cluster has deletion protection, and changes without a plan would wipe ${
         machinesOf(held)
       }`,
     ),

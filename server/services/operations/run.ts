@@ -146,9 +146,11 @@ async function runOnce(
     if (dryRun) plan = await changeSets.plan(changes, requester);
   }
   if (isForced && plan?.preview !== undefined && isValid(plan)) plan.preview.problems = [];
+  // The autoscaler needs no plan: the limits of the set are the consent.
+  const isUnplanned = fingerprint === "" && !isForced;
   const reply = dryRun ? create(ApplyChangesReplySchema, { plan }) : await changeSets.apply(
     changes,
-    { ...requester, ...precondition && { precondition } },
+    { ...requester, isUnplanned, ...precondition && { precondition } },
     { force: isForced, fingerprint: isForced ? reviewed : fingerprint },
   );
   const ref = reply.plan?.resources[0]?.ref;

@@ -3,10 +3,7 @@
 /** Deletes the resources of a protected cluster through the state API, as Terraform and `omnictl` do. @module */
 
 import { deepStrictEqual, match, ok, rejects } from "node:assert/strict";
-import { nextTick } from "../../../lib/base/tick.ts";
-import { createRemoteState } from "../../../lib/cosi/remote/client.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
-import type { State } from "../../../lib/cosi/state/state.ts";
 import { draftOf } from "../../../lib/cosi/typed.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
@@ -15,9 +12,8 @@ import { AUTOSCALER_PREFIX } from "../../../resources/provider/autoscaling.ts";
 import { deleteChange } from "../../../cli/ctl/plan/change_set.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { labelsOf } from "../world/world.ts";
-import { openLocalChannel } from "./local_channel.ts";
+import { allowWipes, expectHold, send, WORKERS } from "./protected_cluster.ts";
 
-const WORKERS = ["worker-1", "worker-2", "worker-3"];
 const WORKER_SET = labelsOf(false)[LABEL_MACHINE_SET] ?? "";
 
 /** Any wipe of a machine that a test has not allowed fails it. */
@@ -25,37 +21,9 @@ function start(): Promise<Fixture> {
   return startFixture({ spares: 0 });
 }
 
-async function send(fixture: Fixture, call: (state: State) => Promise<unknown>): Promise<void> {
-  const { services } = await fixture.site.user.client.connect();
-  const channel = openLocalChannel(services, new AbortController().signal);
-  await call(createRemoteState(channel)).finally(() => channel.close());
-  await nextTick();
-}
-
 function tearDown(fixture: Fixture, ...names: string[]): Promise<void> {
   const refs = names.map((name) => refOf(MachineSetNode, fixture.machine(name).id));
   return send(fixture, (state) => Promise.all(refs.map((ref) => state.teardown(ref))));
-}
-
-function allowWipes(fixture: Fixture, names: readonly string[]): () => Promise<void> {
-  const ids = names.map((name) => fixture.machine(name).id);
-  for (const id of ids) fixture.losses.erasable.add(id);
-  return () =>
-    fixture.site.until(
-      `${names} are wiped`,
-      () => ids.every((id) => fixture.machine(id).config === undefined),
-    );
-}
-
-/** Waits, and returns the command that `explain` gives to a person. */
-async function expectHold(fixture: Fixture, count: number): Promise<string> {
-  await fixture.wait(3);
-  fixture.site.expect("nothing is wiped", true);
-  const { output } = await fixture.run(["explain", "cluster", "one"]);
-  match(output, new RegExp(`deletion protection.* would wipe ${count} machine`, "s"));
-  const [command = ""] = /rollout approve one-\w+/.exec(output) ?? [];
-  ok(command, output);
-  return command;
 }
 
 Deno.test("parallel deletions of all machines wipe nothing, and can be canceled one by one", async () => {
