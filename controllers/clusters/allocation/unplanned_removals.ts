@@ -109,7 +109,14 @@ function isResized({ labels, annotations }: Metadata): boolean {
   return ANNOTATION_SCALED_DOWN in annotations && LABEL_FROM_CLASS in labels;
 }
 
-/** Whether the removals take all machines of a set, or at least half of the control planes. */
+/** Whether all machines of a set leave, or at least half of the control planes. */
+export function losesTooMany(
+  set: Metadata,
+  count: { readonly staying: number; readonly leaving: number },
+): boolean {
+  return count.staying <= (isControlPlane(set) ? count.leaving : 0);
+}
+
 function isLost(set: Metadata, open: readonly Metadata[], { nodes, nowMs }: RemovalFacts): boolean {
   const isMember = ({ labels }: Metadata): boolean => labels[LABEL_MACHINE_SET] === set.id;
   const leaving = open.filter(isMember);
@@ -123,7 +130,7 @@ function isLost(set: Metadata, open: readonly Metadata[], { nodes, nowMs }: Remo
     isMember(node) && node.phase === "running" &&
     (!isTraded || isOlder(node) || !(LABEL_FROM_CLASS in node.labels))
   );
-  return staying.length <= (isControlPlane(set) ? leaving.length : 0);
+  return losesTooMany(set, { staying: staying.length, leaving: leaving.length });
 }
 
 /** A machine that was never configured has nothing to lose. */

@@ -6,6 +6,7 @@ import { sh } from "../../../lib/base/shell.ts";
 import { derived, many } from "../../../lib/cosi/inputs.ts";
 import { instantMs, type Metadata } from "../../../lib/cosi/resource.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { unplannedStageOf } from "../../../resources/cluster/node_removal.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
@@ -49,6 +50,21 @@ export function riskOfSetRemoval(set: string, nodes: readonly Metadata[]): Risk 
     advice: "keep the machine set",
     isCertain: false,
     change: `${set} ${changeOf(nodes)}`,
+  };
+}
+
+/** The risk of unregistering a member that its set cannot spare. */
+export function riskOfUnregistering(set: Metadata, node: Metadata): Risk {
+  const loss = isControlPlane(set)
+    ? "half of its control planes"
+    : `all machines of set "${set.id}"`;
+  return {
+    reason: RiskReason.DeletionProtected(
+      `the cluster has deletion protection, and would lose ${loss}`,
+    ),
+    advice: "add another machine first",
+    isCertain: false,
+    change: `link ${changeOf([node])}`,
   };
 }
 

@@ -3,11 +3,12 @@
 /** Deletes the resources of a protected cluster through the state API, as Terraform and `omnictl` do. @module */
 
 import { deepStrictEqual, match, ok, rejects } from "node:assert/strict";
-import { refOf } from "../../../lib/cosi/resource.ts";
+import { refOf, type ResourceType } from "../../../lib/cosi/resource.ts";
 import { draftOf } from "../../../lib/cosi/typed.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { MachineClass } from "../../../resources/machine/machine.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { Machine, MachineClass } from "../../../resources/machine/machine.ts";
 import { AUTOSCALER_PREFIX } from "../../../resources/provider/autoscaling.ts";
 import { deleteChange } from "../../../cli/ctl/plan/change_set.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
@@ -155,4 +156,39 @@ Deno.test("a machine set with machines is deleted only after an approval", async
   fixture.losses.acceptsOutage = true;
   await deleteSet();
   await untilWiped();
+});
+
+function unregister(fixture: Fixture, name: string, type: ResourceType = Link): Promise<void> {
+  return send(fixture, (state) => state.teardown(refOf(type, fixture.machine(name).id)));
+}
+
+Deno.test("the last machine of a set is unregistered only after an approval", async () => {
+  await using fixture = await start();
+  fixture.losses.acceptsOutage = true;
+  for (const name of ["worker-1", "worker-2"]) await unregister(fixture, name);
+  const link = refOf(Link, fixture.machine("worker-3").id);
+  await rejects(send(fixture, (state) => state.destroy(link)), /without an approval/);
+  const refusal = await unregister(fixture, "worker-3", Machine).then(() => "", String);
+  match(refusal, /would lose all machines of set "one-workers"/);
+  await fixture.ctl(/rollout approve one-\w+/.exec(refusal)?.[0] ?? "");
+  await fixture.wait(1);
+  await unregister(fixture, "worker-3");
+});
+
+Deno.test("one lost control plane of three is unregistered without an approval, but not two", async () => {
+  await using fixture = await start();
+  fixture.losses.acceptsOutage = true;
+  await unregister(fixture, "cp-3");
+  await rejects(unregister(fixture, "cp-2"), /would lose half of its control planes/);
+  await fixture.ctl("cluster set one --deletion-protection off");
+  await unregister(fixture, "cp-2");
+});
+
+Deno.test("a machine whose removal was planned is unregistered, and a held one is not", async () => {
+  await using fixture = await start();
+  for (const name of WORKERS) fixture.blockDrain(name);
+  await fixture.ctl("cluster scale one --remove worker-1,worker-2 --no-wait");
+  await tearDown(fixture, "worker-3");
+  await rejects(unregister(fixture, "worker-3"), /without an approval/);
+  await unregister(fixture, "worker-1");
 });
