@@ -16,6 +16,7 @@ const READY = { step: Step.READY };
 const FAILING = { objectChecks: { failure: "ceph is degraded" } };
 const UNLIMITED = { limit: Infinity };
 const PLANE = { isControlPlane: true, limit: 2 };
+const PATCHED_PLANE = { isControlPlane: true, purpose: Purpose.CONFIG };
 const BROKEN = { isBroken: true };
 
 const REMOVAL = { purpose: Purpose.REMOVAL };
@@ -54,12 +55,22 @@ const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>
     "a b:DisruptionBudgetExhausted",
   ],
   "admits a control plane, whose change may repair the API, despite a failing uncordon": [
-    [candidate("a", UNCORDON_FAILS), candidate("b", { isControlPlane: true })],
+    [candidate("a", UNCORDON_FAILS), candidate("b", PATCHED_PLANE)],
     { current: HOLDS_A, nowMs: 121_000 },
     "b",
   ],
-  "lets a control plane wait for an uncordon that has only just failed": [
+  "admits the rollback of a control plane's Talos despite a failing uncordon": [
+    [candidate("a", UNCORDON_FAILS), candidate("b", { isControlPlane: true, skipsJobs: true })],
+    { current: HOLDS_A, nowMs: 121_000 },
+    "b",
+  ],
+  "holds the Talos upgrade of a control plane for a failing uncordon": [
     [candidate("a", UNCORDON_FAILS), candidate("b", { isControlPlane: true })],
+    { current: HOLDS_A, nowMs: 121_000 },
+    "b:DisruptionBudgetExhausted",
+  ],
+  "lets a control plane wait for an uncordon that has only just failed": [
+    [candidate("a", UNCORDON_FAILS), candidate("b", PATCHED_PLANE)],
     {},
     "b:DisruptionBudgetExhausted",
   ],

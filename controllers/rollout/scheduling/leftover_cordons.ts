@@ -17,6 +17,9 @@ interface Member {
   readonly machine: string;
   readonly cordon?: Cordon | undefined;
   readonly isControlPlane: boolean;
+  readonly purpose: Purpose;
+  /** Set for the rollback of a Talos upgrade. */
+  readonly skipsJobs?: boolean;
   readonly sinceMs: number;
 }
 
@@ -37,12 +40,14 @@ export function cordonOf(record: MachineDisruptionSpec): Cordon | undefined {
 /**
  * The cordoned machines without a slot that use the budget of this one. They may be queued behind a
  * machine that has a slot or a cordon itself, so they do not stop that. Nor does a stuck cordon stop a
- * control plane for long: its change may be what repairs the API.
+ * control plane for long if its change may repair the API: anything but a new Talos version.
  */
 export function listLeftoverCordons(own: Member, { candidates, slots, nowMs }: Ledger): string[] {
   if (own.cordon !== undefined || slots.has(own.machine)) return [];
+  const mayRepair = own.isControlPlane &&
+    (own.purpose !== Purpose.UPGRADE || own.skipsJobs === true);
   const isWaived = ({ cordon, sinceMs }: Member): boolean =>
-    own.isControlPlane && cordon === "stuck" && nowMs - sinceMs >= SKIPPED_MS;
+    mayRepair && cordon === "stuck" && nowMs - sinceMs >= SKIPPED_MS;
   return candidates.filter((other) => other.cordon && !slots.has(other.machine) && !isWaived(other))
     .map(({ machine }) => machine);
 }

@@ -3,25 +3,32 @@
 
 /** A node whose uncordon is refused keeps using the disruption budget. @module */
 
-import { match } from "node:assert/strict";
+import { deepStrictEqual, match, notStrictEqual } from "node:assert/strict";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
-import { startFixture } from "../world/fixture.ts";
+import { type Fixture, startFixture } from "../world/fixture.ts";
 import { MINUTE_MS } from "../world/site.ts";
+import { NEXT } from "./operations.ts";
+
+/** Lets Kubernetes refuse every uncordon, until the result is called. */
+async function refuseUncordons(fixture: Fixture): Promise<() => void> {
+  let isRefused = true;
+  fixture.site.wrapPorts = ({ kubernetes, ...ports }) => {
+    const setUnschedulable: typeof kubernetes.setUnschedulable = (...args) =>
+      isRefused && !args[2]
+        ? Promise.reject(new CodedError("unavailable", "etcdserver: database space exceeded"))
+        : kubernetes.setUnschedulable(...args);
+    return { ...ports, kubernetes: { ...kubernetes, setUnschedulable } };
+  };
+  await fixture.restartServer();
+  return () => void (isRefused = false);
+}
 
 for (const next of ["nothing", "another drain"]) {
   Deno.test(`no second node is drained after a refused uncordon and ${next}`, async () => {
     await using fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 0 });
     const [{ site }, other] = [fixture, fixture.machine("worker-2")];
-    let isRefused = true;
-    site.wrapPorts = ({ kubernetes, ...ports }) => {
-      const setUnschedulable: typeof kubernetes.setUnschedulable = (...args) =>
-        isRefused && !args[2]
-          ? Promise.reject(new CodedError("unavailable", "etcdserver: database space exceeded"))
-          : kubernetes.setUnschedulable(...args);
-      return { ...ports, kubernetes: { ...kubernetes, setUnschedulable } };
-    };
-    await fixture.restartServer();
+    const allowUncordons = await refuseUncordons(fixture);
     await fixture.ctl("machine drain worker-1");
     await fixture.ctl("machine reboot worker-2 --no-wait");
     await site.user.delete(DisruptionRequest, fixture.machine("worker-1").id);
@@ -30,8 +37,27 @@ for (const next of ["nothing", "another drain"]) {
     const isCordoned = (): boolean => site.calls.to(other, "cordon").length > 0;
     await site.keeps("no second node is cordoned", () => !isCordoned(), 4 * MINUTE_MS);
     match(await fixture.ctl("explain one"), /used\s+up\s+by\s+worker-1|space\s+exceeded/);
-    isRefused = false;
+    allowUncordons();
     if (next !== "nothing") await fixture.ctl("machine uncordon worker-1");
     await site.until("the reboot goes on", isCordoned, 3 * MINUTE_MS);
   });
 }
+
+Deno.test("a Talos upgrade stops at the first control plane that stays cordoned", async () => {
+  await using fixture = await startFixture({ controlPlanes: 3, workers: 0, spares: 0 });
+  const { site, world } = fixture;
+  const countCordoned = (): number =>
+    [...world.nodes.values()].filter((node) => node.isCordoned).length;
+  const allowUncordons = await refuseUncordons(fixture);
+  fixture.commandTimeoutMinutes = 15;
+  const { outcome } = await fixture.attempt(`cluster upgrade one --talos ${NEXT.talos}`);
+  deepStrictEqual(countCordoned(), 1, site.timeline);
+  notStrictEqual(outcome, "succeeded");
+  match(await fixture.ctl("explain one"), /space\s+exceeded/);
+  allowUncordons();
+  await site.until(
+    "all are upgraded and uncordoned",
+    () => countCordoned() === 0 && world.machines.every(({ version }) => version === NEXT.talos),
+    20 * MINUTE_MS,
+  );
+});
