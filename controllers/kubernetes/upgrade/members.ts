@@ -67,6 +67,8 @@ export interface Member {
   readonly isControlPlane: boolean;
   /** Why the machine cannot get a new configuration now. */
   readonly absence: "leaving" | "locked" | "offline" | undefined;
+  /** It is down for a reboot, an upgrade or a patch, and is expected back. */
+  readonly isOrderedDown?: boolean;
   /** The configuration with its desired versions has been applied. */
   readonly hasConfig: boolean;
   /** The machine has not passed the health gate since its last configuration change. */
@@ -154,6 +156,7 @@ function memberOf(
     name: status?.metadata.labels[LABEL_NODE_NAME] ?? id,
     isControlPlane,
     absence: absenceOf(facts),
+    ...status?.spec.orderedDownSince && { isOrderedDown: true },
     hasConfig: isAnswered && configError === "" && !applied?.spec.applyingSha256 &&
       isDeepStrictEqual(config?.spec.components, desiredComponents(rollout, id, isControlPlane)),
     isSettling: Boolean(applied?.spec.gate),

@@ -250,10 +250,10 @@ function prepare(
     return { activity, reason: pulled ? `${pulled.processedCount} of ${pulled.totalCount}` : "" };
   }
   const { lastProcessedNode: node, lastProcessedImage: image, lastProcessedError: words } = pulled;
-  return {
-    activity,
-    error: `${members.find(({ id }) => id === node)?.name ?? node} cannot pull ${image}: ${words}`,
-  };
+  const { name = node, isOrderedDown } = members.find(({ id }) => id === node) ?? {};
+  return isOrderedDown && !pulled.isImageMissing
+    ? { activity, reason: `waiting for ${name} to come back` }
+    : { activity, error: `${name} cannot pull ${image}: ${words}` };
 }
 
 /** Sets the versions for new machines: the target, for each component that is fully upgraded. */

@@ -33,6 +33,8 @@ export interface OrderFacts extends UpgradeLimits {
   readonly machines: readonly Upgrade[];
   /** The cluster is rolling back to its previous version, which only a failure can block. */
   readonly isReverting: boolean;
+  /** A control plane is being removed or replaced, so their number is about to change. */
+  readonly isControlPlaneChanging?: boolean;
   /** The machine that is the etcd leader, if known. */
   readonly leader?: string | undefined;
   /** The machines that would get no slot now. Those that a pause exempts go before them. */
@@ -136,7 +138,7 @@ function dueOf(machines: readonly Upgrade[]): Upgrade[] {
 
 function nextControlPlane(
   pending: readonly Upgrade[],
-  { machines, isReverting, leader, heldMachines }: OrderFacts,
+  { machines, isReverting, isControlPlaneChanging, leader, heldMachines }: OrderFacts,
 ): Order {
   if (inPhase(pending, UpgradeState.UPGRADING).length > 0) return { next: [] };
   const due = dueOf(pending);
@@ -168,9 +170,14 @@ function nextControlPlane(
     );
   }
   const isPair = machines.filter(hasEtcd).length === 2;
-  return isPair && !isReverting && !next.spec.ill
-    ? held(UpgradeReason.UpgradeNotPossible(TWO_CONTROL_PLANES), WaitKind.FAILED)
-    : { next: [next] };
+  if (!isPair || isReverting || next.spec.ill) return { next: [next] };
+  return isControlPlaneChanging
+    ? held(
+      UpgradeReason.WaitingForUpgradeOrder(
+        "one of the two control planes is being removed or replaced first",
+      ),
+    )
+    : held(UpgradeReason.UpgradeNotPossible(TWO_CONTROL_PLANES), WaitKind.FAILED);
 }
 
 function nextWorkers(pending: readonly Upgrade[], facts: OrderFacts): Order {

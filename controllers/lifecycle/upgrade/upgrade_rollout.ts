@@ -18,11 +18,16 @@ import { disruptionBudgetOf } from "../../../resources/cluster/disruption_budget
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
-import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import {
+  ANNOTATION_REPLACE,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { isPending, MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { findHold, listUndoing } from "../../../resources/maintenance/hold.ts";
@@ -49,6 +54,7 @@ import { peekResource } from "../../../lib/cosi/typed.ts";
 const INPUTS = {
   machines: many(MachineUpgrade, LABEL_CLUSTER),
   sets: many(MachineSet, LABEL_CLUSTER),
+  nodes: many(MachineSetNode, LABEL_CLUSTER),
   // A set that stops or is blocked changes the status of its waiting machines.
   state: onDemand(MachineSetSlots),
   status: quiet(one(TalosUpgradeStatus)),
@@ -86,6 +92,7 @@ export function upgradeRolloutController(
         heldMachines: listHeld(inputs, clock.nowMs()),
         undoing: listUndoing(inputs.holds, "talos"),
         isReverting: isReverting(version, inputs.status),
+        isControlPlaneChanging: inputs.nodes.some(isChangingControlPlane),
         budget: disruptionBudgetOf(settingsOf(cluster.metadata)),
         unavailable: inputs.disruptions?.spec.unavailable ?? [],
       };
@@ -109,6 +116,12 @@ export function upgradeRolloutController(
     },
     plan: planUpgradeRollout,
   });
+}
+
+function isChangingControlPlane({ metadata }: Resource<typeof MachineSetNode>): boolean {
+  const { labels, annotations, phase } = metadata;
+  return LABEL_CONTROL_PLANE_ROLE in labels &&
+    (phase !== "running" || ANNOTATION_REPLACE in annotations);
 }
 
 function listHeld({ machines, holds }: FactsOf<typeof INPUTS>, nowMs: number): Set<string> {
