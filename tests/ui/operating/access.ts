@@ -123,6 +123,23 @@ export const ACCESS_STEPS: Steps = {
     await guest.close();
   },
 
+  async "a removed user gets the old rules again only by choice"(ui, page) {
+    const preview = async (inherits: boolean): Promise<void> => {
+      await page.goto("/ui/access");
+      await press(page, "Invite user");
+      await page.getByLabel("E-mail address").fill(PERSON);
+      await page.getByLabel("Inherit existing access").setChecked(inherits);
+      await press(page, "Preview");
+      await see(page, /already names "dev@example.org": it has the role Operator on one/);
+    };
+    await preview(false);
+    await page.getByRole("button", { name: "Invite", exact: true, disabled: true }).waitFor();
+    await preview(true);
+    await confirmPreview(page, "Invite");
+    ok(findAccount(ui.state, PERSON));
+    await destroyAccount(ui.state, PERSON);
+  },
+
   async "a key that the browser made signs calls until it is revoked"(ui, page) {
     await page.goto("/ui/access");
     await press(page, "Create service account");

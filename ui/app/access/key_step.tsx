@@ -34,7 +34,7 @@ async function fetchBuiltInCa(): Promise<string | undefined> {
 }
 
 /** Plans adding a key to a service account. If `role` is given, the account is created too. */
-export function keyPlan(name: string, ttl: string, role?: string): Plan {
+export function keyPlan(name: string, ttl: string, role?: string, inheritAccess = false): Plan {
   const step = call(
     role ? `Create ${name} with the role ${role} and a key` : `Add a key to ${name}`,
     async (api) => {
@@ -50,7 +50,7 @@ export function keyPlan(name: string, ttl: string, role?: string): Plan {
           name,
           role,
           armoredPgpPublicKey,
-          inheritAccess: true,
+          inheritAccess,
         });
       } else await management.renewServiceAccount({ name, armoredPgpPublicKey });
       return (
@@ -79,6 +79,7 @@ export function keyPlan(name: string, ttl: string, role?: string): Plan {
       ...role ? ["create", name, "--role", role] : ["renew", name],
       "--ttl",
       ttl,
+      ...inheritAccess ? ["--inherit-access"] : [],
     ),
   };
 }

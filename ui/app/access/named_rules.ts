@@ -5,11 +5,25 @@
 import { describeCreation, describeDeletion } from "../../../access/policy/named_rules.ts";
 import { ACCESS_POLICY_ID, AccessPolicy } from "../../../resources/auth/access_policy.ts";
 import type { Api } from "../../core/connection/api.ts";
+import type { Plan } from "../../core/preview/proposal.ts";
 import { describeStoppedSources, GitSource } from "../../../resources/git_sources/git_source.ts";
 
-/** The rules that a new account gets by its name. To confirm a preview with them accepts them. */
-export async function creationNotes(api: Api, name: string): Promise<string[]> {
-  return describeCreation((await api.find(AccessPolicy, ACCESS_POLICY_ID))?.spec, name);
+/** The label of the consent. */
+export const INHERIT_LABEL = "Inherit existing access";
+
+/** Adds the rules that a new account gets by its name. Without consent, they are a problem. */
+export async function withInheritedRules(
+  api: Api,
+  plan: Plan,
+  name: string,
+  inheritAccess: boolean,
+): Promise<Plan> {
+  const rules = describeCreation((await api.find(AccessPolicy, ACCESS_POLICY_ID))?.spec, name);
+  if (inheritAccess || rules.length === 0) {
+    return { ...plan, notes: [...plan.notes ?? [], ...rules] };
+  }
+  const advice = `Remove the name from the access policy, or select "${INHERIT_LABEL}".`;
+  return { ...plan, problems: [...plan.problems ?? [], [...rules, advice].join(" ")] };
 }
 
 /** What the deletion of an account does to the policy and to git sources. */

@@ -56,6 +56,12 @@ export async function planMember(
   if (isNew && (kindOf(identity) !== "user" || !isEmail(identity))) {
     return { steps: [], problems: [`"${name}" is neither an account nor an e-mail address.`] };
   }
+  const inherited = isNew ? describeCreation(stored?.spec, name) : [];
+  if (inherited.length > 0) {
+    const advice =
+      "Remove the name from the access policy, or invite the user on the Access page first.";
+    return { steps: [], problems: [[...inherited, advice].join(" ")] };
+  }
   const subject = { identity, labels: account?.metadata.labels ?? {} };
   const { member } = accessReader(stored?.spec, cluster)(subject);
   const problems = held === undefined && member !== undefined
@@ -70,6 +76,7 @@ export async function planMember(
       void await api.client(ManagementService).createUser({
         email: identity,
         role: "None",
+        // The only rule for this name is the membership that this plan has just written.
         inheritAccess: true,
       }),
   );
@@ -85,7 +92,6 @@ export async function planMember(
       ROLE_HINTS[role] ?? "The change takes effect immediately, also for open streams.",
       ...describeOtherAccess(access, account?.spec.role ?? "None", role)
         .map((text) => `${name} still ${text}.`),
-      ...isNew ? describeCreation(stored?.spec, name) : [],
       ...isNew ? ["Without SSO, send the new user a one-time link from the Access page."] : [],
     ],
     command: ctl(group, isNew ? "create" : "set-role", name, "--role", role, "--cluster", cluster),

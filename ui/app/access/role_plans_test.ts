@@ -3,6 +3,7 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { withMember } from "../../../access/policy/members.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { State } from "../../../proto/gen/cosi/resource_pb.ts";
 import { ACCESS_POLICY_ID, AccessPolicy } from "../../../resources/auth/access_policy.ts";
 import { IdentityStatus } from "../../../resources/auth/accounts.ts";
@@ -13,12 +14,19 @@ import { creation } from "../../core/preview/steps.ts";
 import { findRoleConflicts, planMember } from "./role_plans.ts";
 
 const ANN = "ann@example.org";
+const REMOVED = "carl@example.org";
 
-/** Ann is an Auditor of the server, and an Operator of the cluster "one". */
+/** Ann is an Auditor of the server, and an Operator of the cluster "one", as a removed user was. */
 const api = createApi(async function* (_path, request) {
   const { input, output } = State.method.get;
-  const spec = withMember(undefined, { name: ANN, cluster: "one", role: "Operator" });
-  const { type, after } = fromBinary(input, request).id === ANN
+  const { id } = fromBinary(input, request);
+  if (id === REMOVED) throw new CodedError("notFound", "There is no such account");
+  const member = { cluster: "one", role: "Operator" } as const;
+  const spec = withMember(withMember(undefined, { ...member, name: ANN }), {
+    ...member,
+    name: REMOVED,
+  });
+  const { type, after } = id === ANN
     ? creation(IdentityStatus, ANN, { spec: { role: "Auditor" } })
     : creation(AccessPolicy, ACCESS_POLICY_ID, { spec });
   ok(after);
@@ -45,4 +53,10 @@ Deno.test("a member's form overwrites no role that it has not shown", async () =
   strictEqual(await outcomeOf("one", "Operator", "Admin"), "1 write");
   strictEqual(await outcomeOf("one", "Operator", "None"), "1 write");
   strictEqual(await outcomeOf("two", undefined, "Reader"), "1 write");
+});
+
+Deno.test("a new member does not inherit the rules of a removed user", async () => {
+  const { steps, problems } = await planMember(api, "two", REMOVED, undefined, "Reader");
+  deepStrictEqual(steps, []);
+  match(String(problems), /already names "carl@example.org": it has the role Operator on one/);
 });

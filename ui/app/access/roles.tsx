@@ -7,7 +7,8 @@ import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { kindOf, nameOf } from "../../../resources/auth/names.ts";
 import type { Api } from "../../core/connection/api.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";
-import { Select } from "../../core/parts/form.tsx";
+import { Checkbox, Select } from "../../core/parts/form.tsx";
+import { INHERIT_LABEL } from "./named_rules.ts";
 import type { Plan } from "../../core/preview/proposal.ts";
 import { call } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
@@ -76,5 +77,16 @@ export function RoleDialog(
     >
       <RoleField value={role} onChange={setRole} />
     </FormDialog>
+  );
+}
+
+/** The user's consent, which is `--inherit-access` in the CLI. */
+export function InheritField(props: { value: boolean; onChange(value: boolean): void }) {
+  return (
+    <Checkbox
+      {...props}
+      label={INHERIT_LABEL}
+      hint="Needed only if the access policy already has rules for this account."
+    />
   );
 }

@@ -24,8 +24,8 @@ import type { Plan } from "../../core/preview/proposal.ts";
 import { call, removal } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { keyPlan, LIFETIMES } from "./key_step.tsx";
-import { RoleDialog, RoleField } from "./roles.tsx";
-import { creationNotes, deletionNotes } from "./named_rules.ts";
+import { InheritField, RoleDialog, RoleField } from "./roles.tsx";
+import { deletionNotes, withInheritedRules } from "./named_rules.ts";
 import { FormDialog } from "../../core/preview/form_dialog.tsx";
 
 type Account = Resource<typeof ServiceAccountStatus>;
@@ -175,6 +175,7 @@ export function KeyDialog({ account, onClose }: { account?: string; onClose(): v
   const [typed, setTyped] = useState("");
   const [role, setRole] = useState("Reader");
   const [ttl, setTtl] = useState("8760h");
+  const [inheritAccess, setInheritAccess] = useState(false);
   const name = account ?? foldCase(typed.trim());
   const title = account ? `Add a key to ${account}` : "Create service account";
   const error = !account && name !== "" && !/^[a-z0-9][\w.-]*$/.test(name) &&
@@ -188,8 +189,12 @@ export function KeyDialog({ account, onClose }: { account?: string; onClose(): v
       proposal={() => ({
         async plan(api) {
           if (account) return keyPlan(name, ttl);
-          const plan = keyPlan(name, ttl, role);
-          return { ...plan, notes: [...plan.notes ?? [], ...await creationNotes(api, name)] };
+          return await withInheritedRules(
+            api,
+            keyPlan(name, ttl, role, inheritAccess),
+            name,
+            inheritAccess,
+          );
         },
       })}
     >
@@ -197,6 +202,7 @@ export function KeyDialog({ account, onClose }: { account?: string; onClose(): v
         <>
           <TextField label="Name" required value={typed} onChange={setTyped} error={error} />
           <RoleField value={role} onChange={setRole} />
+          <InheritField value={inheritAccess} onChange={setInheritAccess} />
         </>
       )}
       <Select label="Valid for" value={ttl} onChange={setTtl} options={LIFETIMES} />

@@ -23,9 +23,9 @@ import type { Plan } from "../../core/preview/proposal.ts";
 import { call, removal } from "../../core/preview/steps.ts";
 import { matching } from "../../core/text/matching.ts";
 import { ctl } from "../../core/text/safe.ts";
-import { ROLE_DESCRIPTIONS, RoleDialog, RoleField } from "./roles.tsx";
+import { InheritField, ROLE_DESCRIPTIONS, RoleDialog, RoleField } from "./roles.tsx";
 import { signInProblems, useRecentSignIn } from "./sign_in_again.tsx";
-import { creationNotes, deletionNotes } from "./named_rules.ts";
+import { deletionNotes, withInheritedRules } from "./named_rules.ts";
 
 type UserAccount = Resource<typeof IdentityStatus>;
 
@@ -191,14 +191,15 @@ export function InviteDialog({ onClose }: { onClose(): void }) {
   const [typed, setTyped] = useState("");
   const [role, setRole] = useState("Reader");
   const [wantsLink, setWantsLink] = useState(hasAccounts);
+  const [inheritAccess, setInheritAccess] = useState(false);
   // Mail programs copy an address as "Name <address>".
   const email = foldCase((/<([^<>]*)>\s*$/.exec(typed)?.[1] ?? typed).trim());
-  const plan = async (api: Api): Promise<Plan> => ({
+  const creation = async (api: Api): Promise<Plan> => ({
     steps: [
       call(
         `Create the account of ${email} with the role ${role}`,
         async (api) =>
-          void await api.client(ManagementService).createUser({ email, role, inheritAccess: true }),
+          void await api.client(ManagementService).createUser({ email, role, inheritAccess }),
       ),
       ...wantsLink ? [linkStep(email)] : [],
     ],
@@ -211,12 +212,14 @@ export function InviteDialog({ onClose }: { onClose(): void }) {
       : [],
     notes: [
       ROLE_DESCRIPTIONS[role] ?? "",
-      ...await creationNotes(api, email),
       ...wantsLink ? [LINK_NOTE] : [],
     ],
-    command: ctl("user", "create", email, "--role", role) +
+    command:
+      ctl("user", "create", email, "--role", role, ...inheritAccess ? ["--inherit-access"] : []) +
       (wantsLink ? `\n${ctl("user", "link", email)}` : ""),
   });
+  const plan = async (api: Api): Promise<Plan> =>
+    withInheritedRules(api, await creation(api), email, inheritAccess);
   const preview = (): void =>
     propose({ title: `Invite ${email}`, verb: "Invite", plan, onDone: onClose });
   return (
@@ -228,6 +231,7 @@ export function InviteDialog({ onClose }: { onClose(): void }) {
         >
           <TextField label="E-mail address" required value={typed} onChange={setTyped} />
           <RoleField value={role} onChange={setRole} />
+          <InheritField value={inheritAccess} onChange={setInheritAccess} />
           {hasAccounts && (
             <Checkbox
               label="Create a one-time link"
