@@ -11,7 +11,7 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { listenedMs, type Moment } from "../../lib/base/listening.ts";
 import { type FactsOf, narrowed, one, quiet } from "../../lib/cosi/inputs.ts";
-import { type Instant, instantMs, type SpecOf } from "../../lib/cosi/resource.ts";
+import { type Instant, instantMs, type Resource, type SpecOf } from "../../lib/cosi/resource.ts";
 import { GateState } from "../../proto/gen/batuta/controller_state_pb.ts";
 import {
   DisruptionPurpose as Purpose,
@@ -20,6 +20,7 @@ import {
 import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/machine_pb.ts";
 import type { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import type { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
+import { ANNOTATION_WAS_READY } from "../../resources/labels.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { MachineObservation } from "../../resources/config/machine_observation.ts";
 import { isFailedPhase } from "../rollout/observer/phases.ts";
@@ -35,7 +36,7 @@ export const DOWNTIME_INPUTS = {
 
 /** What is recorded about a machine. */
 export interface DowntimeFacts extends Partial<FactsOf<typeof DOWNTIME_INPUTS>> {
-  readonly current: { readonly spec: SpecOf<typeof ClusterMachineStatus> } | undefined;
+  readonly current: Resource<typeof ClusterMachineStatus> | undefined;
   readonly applied: { readonly spec: SpecOf<typeof ClusterMachineConfigStatus> } | undefined;
   /** Set while the machine serves. */
   readonly degradedSince?: Instant | undefined;
@@ -69,7 +70,8 @@ export function findOrderedDowntime(
   if (current === undefined || isReady || degradedSince !== undefined) return undefined;
   const hasFailed = isFailedPhase(observation?.spec.phase);
   const before = whyDown(current.spec, moment.nowMs);
-  const hasWorked = before === undefined || before === "unknown" && !hasFailed;
+  const wasReady = ANNOTATION_WAS_READY in current.metadata.annotations;
+  const hasWorked = before === undefined || before === "unknown" && wasReady && !hasFailed;
   const since = current.spec.orderedDownSince ??
     (hasWorked && isOrdered(facts, stage) ? timestampFromMs(moment.nowMs) : undefined);
   if (since === undefined) return undefined;

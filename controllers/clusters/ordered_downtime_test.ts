@@ -15,6 +15,7 @@ import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { MachineObservation } from "../../resources/config/machine_observation.ts";
+import { ANNOTATION_WAS_READY } from "../../resources/labels.ts";
 import { type DowntimeFacts, findOrderedDowntime } from "./ordered_downtime.ts";
 
 type Status = MessageInitShape<typeof ClusterMachineStatus.schema>;
@@ -38,12 +39,15 @@ function failed(minutesAgo: number): Facts {
 Deno.test("findOrderedDowntime() covers a working machine until it fails or is overdue", () => {
   const [ready, reboot] = [{ ready: true }, disrupted(Purpose.REBOOT)];
   const applied = fakeResource(ClusterMachineConfigStatus, "m", { gate: GateState.PENDING });
+  const joining = fakeResource(ClusterMachineStatus, "m", { unreadySince: ago(0) });
+  const annotations = { [ANNOTATION_WAS_READY]: "" };
   const rows: readonly (readonly [string, Status, Facts, boolean, Stage?])[] = [
     ["a reboot", ready, reboot, true],
     ["an announced reboot", ready, {}, true, Stage.REBOOTING],
     ["a patch without a reboot", { unreadySince: ago(0) }, { applied }, true],
     ["the rollback of a serving machine", ready, { ...reboot, ...failed(1) }, true],
     ["a slow boot", { orderedDownSince: ago(14), unreadySince: ago(5) }, {}, true],
+    ["a new member", {}, { applied, current: joining }, false],
     ["no operation", ready, {}, false],
     ["a queued reboot", ready, disrupted(Purpose.REBOOT, Step.QUEUED), false],
     ["a drain", ready, disrupted(Purpose.DRAIN), false],
@@ -54,7 +58,7 @@ Deno.test("findOrderedDowntime() covers a working machine until it fails or is o
     ["a serving machine", { orderedDownSince: ago(1) }, { degradedSince: ago(0) }, false],
   ];
   for (const [name, status, facts, expected, stage = Stage.RUNNING] of rows) {
-    const current = fakeResource(ClusterMachineStatus, "m", status);
+    const current = fakeResource(ClusterMachineStatus, "m", status, { annotations });
     const downtime = findOrderedDowntime(
       { current, applied: undefined, ...facts },
       { isReady: false, stage },

@@ -300,12 +300,13 @@ function memberCondition(
     : storedReason(code, text);
   const cause = (spec.stage === Stage.CONFIGURING ? waiting : undefined) ??
     (isDiagnosed ? diagnosis : reported);
-  const hasRun = spec.stage === Stage.RUNNING && ANNOTATION_WAS_READY in annotations;
-  const isRestart = isDiagnosed && ANNOTATION_WAS_READY in annotations && !activity?.work;
+  const wasReady = ANNOTATION_WAS_READY in annotations;
+  const hasRun = spec.stage === Stage.RUNNING && wasReady;
+  const isRestart = isDiagnosed && wasReady && !activity?.work;
   const graceMs = hasRun ? NOT_READY_GRACE_MS : isRestart ? START_GRACE_MS : BOOT_TIMEOUT_MS;
   // Each new error rewrites the status, so a failure whose text keeps changing counts from its start.
-  const start = (hasRun || isRestart) && !activity?.work && (spec.silentSince ?? spec.unreadySince);
-  const startGraceMs = spec.silentSince ? graceMs : START_GRACE_MS;
+  const start = wasReady && !activity?.work && (spec.silentSince ?? spec.unreadySince);
+  const startGraceMs = hasRun && !spec.silentSince ? START_GRACE_MS : graceMs;
   const untilMs = Math.min(
     sinceMs + graceMs,
     start ? Math.max(timestampMs(start), linkMs) + startGraceMs : Infinity,

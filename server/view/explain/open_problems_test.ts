@@ -237,6 +237,19 @@ Deno.test("a failure whose error keeps changing requires action all the same", a
   }
 });
 
+Deno.test("the end of an ordered downtime does not restart the time for a boot", async () => {
+  using fleet = await openFleet(2);
+  const since = timestampFromMs(1_000_000_000);
+  const booting = { ...READY, ready: false, stage: Stage.BOOTING, unreadySince: since };
+  const ordered = { ...booting, orderedDownSince: since };
+  await fleet.putMachine(1, ordered);
+  const isOverdue = async (ms: number): Promise<boolean> =>
+    (await fleet.list(ms)).some((line) => line.startsWith("MachineUnhealthy"));
+  deepStrictEqual(await isOverdue(14 * 60_000), false);
+  await fleet.putMachine(1, booting);
+  deepStrictEqual(await isOverdue(60_001), true);
+});
+
 Deno.test("a lasting problem is listed, and takes over the outage of its machine", async () => {
   using fleet = await openFleet(2);
   const put = (index: number, { code, message }: Reason, isLasting = true) =>
