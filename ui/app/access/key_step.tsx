@@ -74,12 +74,17 @@ export function keyPlan(name: string, ttl: string, role?: string, inheritAccess 
         LIFETIMES.find(({ value }) => value === ttl)?.label
       }.${role ? "" : " Existing keys stay valid."}`,
     ],
-    command: ctl(
-      "serviceaccount",
-      ...role ? ["create", name, "--role", role] : ["renew", name],
-      "--ttl",
-      ttl,
-      ...inheritAccess ? ["--inherit-access"] : [],
-    ),
+    command: role
+      ? ctl(
+        "serviceaccount",
+        "create",
+        name,
+        "--role",
+        role,
+        "--ttl",
+        ttl,
+        ...inheritAccess ? ["--inherit-access"] : [],
+      )
+      : ctl("serviceaccount", "renew", name, "--ttl", ttl),
   };
 }
