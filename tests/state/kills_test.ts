@@ -29,8 +29,10 @@ const MAX_CALLS_PER_RUN = Math.max(5, 60 / KILLS);
 /** With many kills, the try mode timeout must outlast a restart, or the change never completes. */
 const TRIAL = KILLS > 10 ? "1m" : "6s";
 const LONGEST_RUN_MS = 30_000;
-/** The timeout of one phase, including all restarts. */
+/** How long a cluster may get no disruptive call, including all restarts. */
 const DEADLINE_MS = 300_000 + KILLS * 10_000;
+/** Further calls do not extend a wait, so a loop fails too. */
+const MAX_EXTENSIONS = 30;
 
 interface Site {
   readonly state: State;
@@ -40,11 +42,27 @@ interface Site {
   readonly phases: Map<string, string>;
 }
 
-/** Polls until the condition holds, tolerating errors while the server restarts. */
-async function until(site: Site, what: string, holds: () => Promise<boolean>): Promise<void> {
-  const deadlineMs = Date.now() + DEADLINE_MS;
+function countCalls(machines: readonly EmulatedMachine[]): number {
+  return machines.flatMap(({ calls }) => DISRUPTIVE_CALLS.map((name) => calls.get(name) ?? 0))
+    .reduce((a, b) => a + b);
+}
+
+/** Polls while the machines make progress, tolerating errors while the server restarts. */
+async function until(
+  site: Site,
+  machines: readonly EmulatedMachine[],
+  what: string,
+  holds: () => Promise<boolean>,
+): Promise<void> {
+  let deadlineMs = Date.now() + DEADLINE_MS;
+  let calls = countCalls(machines);
+  const mostCalls = calls + MAX_EXTENSIONS;
   for (;; await systemClock.sleep(250, site.signal)) {
     site.signal.throwIfAborted();
+    if (calls < Math.min(countCalls(machines), mostCalls)) {
+      calls = countCalls(machines);
+      deadlineMs = Date.now() + DEADLINE_MS;
+    }
     try {
       if (await holds()) return;
       if (Date.now() < deadlineMs) continue;
@@ -85,9 +103,9 @@ async function pass(
     watches.defer(cluster.changed.subscribe(() => hadQuorum &&= cluster.etcd.hasQuorum()));
   }
   site.phases.set(name, phase.name);
-  await until(site, what, () => phase.begin(site.state, life).then(() => true));
-  await until(site, what, async () => await phase.isOver?.(site.state) ?? true);
-  await until(site, what, () => hasPassed(site.state, life, phase));
+  await until(site, machines, what, () => phase.begin(site.state, life).then(() => true));
+  await until(site, machines, what, async () => await phase.isOver?.(site.state) ?? true);
+  await until(site, machines, what, () => hasPassed(site.state, life, phase));
 
   assert.ok(hadQuorum, `${what}: etcd lost its quorum`);
   assert.deepEqual(
@@ -122,18 +140,12 @@ async function live(site: Site, name: string, machines: readonly EmulatedMachine
 
 async function killOften(server: ServerProcess, { fleet, phases, signal }: Site): Promise<void> {
   const chance = new Chance(SEED);
-  const countCalls = (): number =>
-    fleet.machines.flatMap(({ calls }) => DISRUPTIVE_CALLS.map((name) => calls.get(name) ?? 0))
-      .reduce((
-        a,
-        b,
-      ) => a + b);
   for (let kill = 1; kill <= KILLS; kill++) {
     const [last, endMs] = [
-      countCalls() + chance.below(MAX_CALLS_PER_RUN),
+      countCalls(fleet.machines) + chance.below(MAX_CALLS_PER_RUN),
       Date.now() + LONGEST_RUN_MS,
     ];
-    while (countCalls() < last && Date.now() < endMs && !signal.aborted) {
+    while (countCalls(fleet.machines) < last && Date.now() < endMs && !signal.aborted) {
       await systemClock.sleep(10);
     }
     // In the middle of the call, or some time after it.
