@@ -49,7 +49,7 @@ import { isInTiers, listTestFiles, parseTier, type TestFile, type Tier } from ".
 import { listFiles, ROOT } from "./tree.ts";
 
 /** Ends a job in which a test hangs; far above what any job takes on two busy cores, in ms. */
-const DEADLINE_MS = { required: 1_200_000, full: 7_200_000 };
+const DEADLINE_MS = { required: 3_600_000, full: 7_200_000 };
 
 /** Three for each core, because files with servers mostly wait for timers and peers. */
 const WORKERS = Math.min(3 * navigator.hardwareConcurrency, 16);
