@@ -31,8 +31,8 @@ const TRIAL = KILLS > 10 ? "1m" : "6s";
 const LONGEST_RUN_MS = 30_000;
 /** How long a cluster may get no disruptive call, including all restarts. */
 const DEADLINE_MS = 300_000 + KILLS * 10_000;
-/** Further calls do not extend a wait, so a loop fails too. */
-const MAX_EXTENSIONS = 30;
+/** Only this many calls extend a wait, so that a reboot loop still fails. */
+const MAX_CALLS_PER_WAIT = 30;
 
 interface Site {
   readonly state: State;
@@ -56,7 +56,7 @@ async function until(
 ): Promise<void> {
   let deadlineMs = Date.now() + DEADLINE_MS;
   let calls = countCalls(machines);
-  const mostCalls = calls + MAX_EXTENSIONS;
+  const mostCalls = calls + MAX_CALLS_PER_WAIT;
   for (;; await systemClock.sleep(250, site.signal)) {
     site.signal.throwIfAborted();
     if (calls < Math.min(countCalls(machines), mostCalls)) {
