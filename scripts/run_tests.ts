@@ -238,7 +238,7 @@ async function runJob(
   const deadlineMs = DEADLINE_MS[isRequired ? "required" : "full"];
   const deadline = AbortSignal.timeout(deadlineMs);
   // The output goes to a file, because a leftover process would keep a pipe open.
-  const { code } = await new Deno.Command("sh", {
+  const { code, signal } = await new Deno.Command("sh", {
     args: ["-c", isLive ? 'exec "$@"' : 'exec "$@" >"$0" 2>&1', log, ...command],
     cwd: ROOT,
     env: { ...environmentOf(job, options), ...run.env },
@@ -249,7 +249,9 @@ async function runJob(
   cpuCounted += cpu;
   const read = (path: string): Promise<string> => Deno.readTextFile(path).catch(() => "");
   const output = await read(log);
-  const reported = parseReport(await read(report)).suites.flatMap(({ cases }) => cases);
+  // A signal may have ended Deno in the middle of its report.
+  const xml = signal === null ? await read(report) : "";
+  const reported = parseReport(xml).suites.flatMap(({ cases }) => cases);
   const { expectedSkips } = options;
   const judged = expectedSkips ? withExpectedSkips(reported, expectedSkips) : reported;
   const cases = withExitCode(judged, code);

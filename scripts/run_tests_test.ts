@@ -57,6 +57,17 @@ for (const [what, module] of Object.entries(BROKEN)) {
   });
 }
 
+Deno.test("run_tests.ts prints its totals if an interrupt cuts a report short", async () => {
+  const { code, lastLine } = await runOn(`
+    Deno.test("a", async () => {
+      Deno.writeTextFileSync(Deno.env.get("TMPDIR") + "/report.xml", "<testsuites><testcase na");
+      Deno.kill(Deno.ppid, "SIGTERM");
+      await new Promise((resolve) => setTimeout(resolve, 600_000));
+    });`);
+  notStrictEqual(code, 0);
+  match(lastLine, /^0 passed, 1 failed$/);
+});
+
 const REFUSED: Readonly<Record<string, RegExp>> = {
   "--shard=full-1": /A shard must judge its skipped tests/,
   "--shard=full-1 --filter=a": /A shard selects its own tests: leave out --filter=a/,
