@@ -87,6 +87,11 @@ export class TerminalError extends Error {
   override readonly name = "TerminalError";
 }
 
+/** A resource changed after it was read. The engine retries at once, and reports no failure. */
+export class StaleRead extends Error {
+  override readonly name = "StaleRead";
+}
+
 /** A failed action whose cause has its own reason code. The engine shows the reason and retries. */
 export class BlockedError extends CodedError {
   constructor(readonly reason: Reason, options?: ErrorOptions) {

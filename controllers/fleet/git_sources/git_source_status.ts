@@ -15,7 +15,7 @@ import {
   quiet,
   unread,
 } from "../../../lib/cosi/inputs.ts";
-import { BlockedError } from "../../../lib/cosi/plan.ts";
+import { BlockedError, StaleRead } from "../../../lib/cosi/plan.ts";
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import type { fetchCommit } from "../../../adapters/git/fetch.ts";
 import { satisfies } from "../../../resources/auth/roles.ts";
@@ -262,7 +262,8 @@ async function dryRun(
 
 /** A failure goes into the status, which would otherwise keep saying that the source is in sync. */
 function failureOf(error: unknown, signal: AbortSignal): string {
-  if (signal.aborted || codeOf(error) === "conflict") throw error;
+  if (signal.aborted) throw error;
+  if (codeOf(error) === "conflict") throw new StaleRead(formatError(error));
   return formatError(error);
 }
 

@@ -9,13 +9,8 @@
 import { AssertionError } from "node:assert";
 import { codeOf, type ErrorCode, formatError } from "../../base/errors.ts";
 import type { Reason } from "../../base/reason.ts";
-import { BlockedError, TerminalError, TransientError } from "../plan.ts";
+import { BlockedError, StaleRead, TerminalError, TransientError } from "../plan.ts";
 import { EngineReason } from "../reasons.ts";
-
-/** A write conflict: the resource changed after it was read, so a retry is enough. */
-export class StaleRead extends Error {
-  override readonly name = "StaleRead";
-}
 
 /** A controller violated the engine's contract. */
 export class BrokenInvariant extends Error {

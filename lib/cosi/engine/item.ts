@@ -13,7 +13,15 @@
 import type { Awaitable } from "../../base/awaitable.ts";
 import { CodedError } from "../../base/errors.ts";
 import type { Reason } from "../../base/reason.ts";
-import type { Desired, Plan, PlanMany, Wait, Write, WriteMany } from "../plan.ts";
+import {
+  type Desired,
+  type Plan,
+  type PlanMany,
+  StaleRead,
+  type Wait,
+  type Write,
+  type WriteMany,
+} from "../plan.ts";
 import type { Reader } from "../reader.ts";
 import { readInputs } from "../inputs.ts";
 import { EngineReason } from "../reasons.ts";
@@ -23,7 +31,7 @@ import type { State } from "../state/state.ts";
 import { decoded, findRaw } from "../typed.ts";
 import { Deadline } from "./deadline.ts";
 import type { DerivingController } from "./declaration.ts";
-import { BrokenInvariant, StaleRead } from "./failures.ts";
+import { BrokenInvariant } from "./failures.ts";
 import type { Outputs, StoredOutputs } from "./outputs.ts";
 import { countReads } from "./state_reader.ts";
 import type { StateWriter } from "./state_writer.ts";

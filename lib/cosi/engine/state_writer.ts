@@ -8,12 +8,12 @@
 
 import { create } from "@bufbuild/protobuf";
 import { CodedError, codeOf } from "../../base/errors.ts";
-import type { Desired } from "../plan.ts";
+import { type Desired, StaleRead } from "../plan.ts";
 import type { Ref, ResourceType } from "../resource.ts";
 import type { RawResource } from "../state/raw_resource.ts";
 import type { State } from "../state/state.ts";
 import { createResource, draftOf, findRaw, hasContent } from "../typed.ts";
-import { staleIfConflict, StaleRead } from "./failures.ts";
+import { staleIfConflict } from "./failures.ts";
 import { deferring } from "../state/write_outage.ts";
 
 /** The attempts of a finalizer edit after write conflicts. Then the whole reconcile is retried. */

@@ -159,7 +159,16 @@ async function sync(
     await systemClock.sleep(20, call.signal);
   }
   if (given !== "") own.confirmations = [];
-  return infoOf(options, name);
+  const info = infoOf(options, name);
+  const { wait } = runtime.progressOf(GitSourceStatus, name);
+  // A reconcile that fails writes no status, so the stored one is that of an earlier sync.
+  if (wait !== undefined && wait.attempts > 0 && wait.code !== info.status.code) {
+    throw new CodedError(
+      "aborted",
+      `Cannot finish the sync of git source "${name}": ${wait.reason}; sync it again`,
+    );
+  }
+  return info;
 }
 
 /** Creates the service. No reply contains credentials, and only `Add` returns a webhook secret. */
