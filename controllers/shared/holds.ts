@@ -4,6 +4,7 @@
 
 import type { RolloutControl } from "../../proto/gen/batuta/maintenance_pb.ts";
 import {
+  CLOCK_JUMP,
   derived,
   every,
   type FactsOf,
@@ -47,6 +48,7 @@ function sourcesOf(ofCluster: <T extends ResourceType>(type: T) => Input<T, Foun
     recovery: ofCluster(EtcdRecoveryStatus),
     stops: every(StagedStop),
     faults: FAULTS,
+    clockJumpMs: CLOCK_JUMP,
   };
 }
 
@@ -105,6 +107,7 @@ function toHoldState(
     restore: sources.restore?.spec,
     isRestoringEtcd: isRecovering(sources.recovery),
     joinFault: fault && storedReason(fault.metadata.id, fault.spec.message),
+    ...sources.clockJumpMs ? { clockJumpMs: sources.clockJumpMs } : {},
     stops: stops.map((stop) => ({
       upgrade: stop.metadata.id,
       reason: StagedUpgradeReason.StagedChangeStopped(

@@ -22,6 +22,11 @@ export interface Clock {
   alarm?(ms: number, ring: () => void): () => void;
   /** How far `nowMs` can be trusted; a clock without this method is trusted completely. */
   bounds?(): TimeBounds;
+  /**
+   * By how much the time has jumped, until it is confirmed; otherwise 0. Unlike the bounds, this
+   * trusts the time of a first start and of a quick restart.
+   */
+  jumpMs?(): number;
   /** When this process has listened to its peers; with a clock without this method, always. */
   listening?(): Listening;
 }
@@ -43,6 +48,11 @@ export function earliestMs(clock: TimeSource): number {
 /** The time at which a retention period starts, so that a clock that is behind cannot shorten it. */
 export function latestMs(clock: TimeSource): number {
   return clock.bounds?.().latestMs ?? clock.nowMs();
+}
+
+/** The time by which a pause ends: it leaves out a jump ahead that is not confirmed. */
+export function withoutJumpMs(nowMs: number, jumpMs = 0): number {
+  return nowMs - Math.max(jumpMs, 0);
 }
 
 /** The start and length of a certificate that is valid whether or not the clock is right. */

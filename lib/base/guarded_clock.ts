@@ -19,12 +19,16 @@ export const CONFIRM_MS = 3_600_000;
 /** A change of the system time up to this size is a normal correction, not a jump. */
 const TOLERANCE_MS = 30_000;
 
+/** The stored time is up to an hour old, so a start within this time after it is no jump. */
+const QUICK_RESTART_MS = CONFIRM_MS + 600_000;
+
 /** The confirmed time of a server that has none stored: a date before the first release. */
 const FIRST_CONFIRMED_MS = Date.UTC(2025, 0, 1);
 
 /** A clock that also reports the range in which the real time lies. */
 export interface GuardedClock extends Clock {
   bounds(): TimeBounds;
+  jumpMs(): number;
   /** The last confirmed time, carried forward. */
   confirmedMs(): number;
   /** Continues from the time that an earlier process confirmed. */
@@ -43,12 +47,16 @@ export function createGuardedClock(
   let activeAt = jumpedAt;
   let systemOffset = system.nowMs() - jumpedAt;
   let confirmedOffset = FIRST_CONFIRMED_MS - jumpedAt;
+  let offsetBeforeJump = systemOffset;
   const sample = (): { nowMs: number; confirmedMs: number } => {
     const [nowMs, elapsed] = [system.nowMs(), monotonicMs()];
     const offset = nowMs - elapsed;
     if (Math.abs(offset - systemOffset) > TOLERANCE_MS) jumpedAt = elapsed;
     systemOffset = offset;
-    if (elapsed - jumpedAt < CONFIRM_MS && Math.abs(offset - confirmedOffset) > TOLERANCE_MS) {
+    const differsFrom = (earlier: number): boolean =>
+      elapsed - jumpedAt < CONFIRM_MS && Math.abs(offset - earlier) > TOLERANCE_MS;
+    if (!differsFrom(offsetBeforeJump)) offsetBeforeJump = offset;
+    if (differsFrom(confirmedOffset)) {
       return { nowMs, confirmedMs: Math.floor(confirmedOffset + elapsed) };
     }
     confirmedOffset = offset;
@@ -63,6 +71,10 @@ export function createGuardedClock(
         latestMs: Math.max(nowMs, confirmedMs),
       };
     },
+    jumpMs() {
+      sample();
+      return Math.round(systemOffset - offsetBeforeJump);
+    },
     listening() {
       const { nowMs } = sample();
       return threadListening(nowMs, Math.floor(Math.max(jumpedAt, activeAt) + systemOffset));
@@ -73,6 +85,8 @@ export function createGuardedClock(
     confirmedMs: () => sample().confirmedMs,
     resumeFrom(confirmedMs) {
       confirmedOffset = confirmedMs - monotonicMs();
+      const gapMs = system.nowMs() - confirmedMs;
+      if (gapMs < 0 || gapMs > QUICK_RESTART_MS) offsetBeforeJump = confirmedOffset;
     },
   };
 }

@@ -35,3 +35,27 @@ Deno.test("after a start the time is confirmed only by an hour without a jump", 
   clock.pass(1);
   strictEqual(earliestMs(clock), clock.nowMs());
 });
+
+Deno.test("a jump counts until it is corrected or confirmed, but a first start is none", () => {
+  const clock = createWrongClock(0);
+  strictEqual(clock.jumpMs(), 0);
+  clock.setError(YEAR_MS);
+  strictEqual(clock.jumpMs(), YEAR_MS);
+  clock.setError(0);
+  strictEqual(clock.jumpMs(), 0);
+  clock.setError(-YEAR_MS);
+  clock.pass(CONFIRM_MS - 1);
+  strictEqual(clock.jumpMs(), -YEAR_MS);
+  clock.pass(1);
+  strictEqual(clock.jumpMs(), 0);
+});
+
+Deno.test("a start long after the stored time, or before it, is a jump, and a quick restart is none", () => {
+  for (
+    const [gapMs, jumpMs] of [[CONFIRM_MS, 0], [YEAR_MS, YEAR_MS], [-YEAR_MS, -YEAR_MS]] as const
+  ) {
+    const clock = createWrongClock(0);
+    clock.resumeFrom(clock.nowMs() - gapMs);
+    strictEqual(clock.jumpMs(), jumpMs);
+  }
+});

@@ -259,6 +259,12 @@ export function outside<V>(ask: (id: string) => V): Input<never, V, Identified> 
   return { mapped: [], read: ({ metadata }) => ask(metadata.id) };
 }
 
+/** By how much the engine's clock has jumped, until that time is confirmed. It causes no reconcile. */
+export const CLOCK_JUMP: Input<never, number, unknown> = {
+  mapped: [],
+  read: (_primary, reader) => reader.clock?.jumpMs?.() ?? 0,
+};
+
 /** The first item of a list input, for singleton resources. */
 export function first<T extends ResourceType, V, P>(
   { mapped, read }: Input<T, readonly V[], P>,

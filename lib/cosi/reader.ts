@@ -3,6 +3,7 @@
 /** The typed interface through which a controller reads its input resources. @module */
 
 import type { Awaitable } from "../base/awaitable.ts";
+import type { Clock } from "../base/clock.ts";
 import type { Resource, ResourceType } from "./resource.ts";
 import type { LabelTerm } from "./state/label_query.ts";
 import type { StateView } from "./typed.ts";
@@ -26,6 +27,8 @@ export interface Reader<in T extends ResourceType> {
   readonly [readable]?: (type: T) => void;
   /** Synchronous access to the same types, if the state is in this process. */
   readonly view?: StateView;
+  /** The engine's clock; absent outside a controller. */
+  readonly clock?: Pick<Clock, "jumpMs"> | undefined;
   /** The resource, or `undefined` when there is none. */
   find<U extends T>(type: U, id: string): Awaitable<Resource<U> | undefined>;
   /** The resource; throws `notFound` when there is none. */

@@ -10,6 +10,7 @@
  * @module
  */
 
+import { withoutJumpMs } from "../../lib/base/clock.ts";
 import type { Reason } from "../../lib/base/reason.ts";
 import type { RestoreCheckSpec } from "../../proto/gen/batuta/durability_pb.ts";
 import type {
@@ -123,6 +124,8 @@ export interface HoldState {
   readonly isRestoringEtcd?: boolean;
   /** The fault of the server that may keep a rebooted machine from joining again. */
   readonly joinFault?: Reason | undefined;
+  /** A jump of the server's clock that is not confirmed. It ends no pause and opens no window. */
+  readonly clockJumpMs?: number;
   /** An urgent staged patch may run beside a staged upgrade of the versions. */
   readonly stops?: readonly {
     readonly upgrade: string;
@@ -229,12 +232,16 @@ const EVALUATORS: Record<HoldKind, (state: HoldState, query: Query) => Evaluatio
   etcdRestore: ({ isRestoringEtcd }) =>
     endless(isRestoringEtcd && BackupReason.EtcdRestoreInProgress()),
   pause: evaluateClusterPause,
-  globalPause: ({ globalPause, maintenance }, { nowMs }) =>
-    evaluatePause(globalPause, RolloutReason.AllClustersPaused, maintenance, nowMs),
+  globalPause: (state, { nowMs }) =>
+    evaluatePause(state.globalPause, RolloutReason.AllClustersPaused, state, nowMs),
   rolloutPause: evaluateRolloutPause,
   exemptionOfOtherChange: evaluateOtherPatches,
   joinFault: ({ joinFault }, query) => endless(needsRejoin(query) && joinFault),
-  window: evaluateWindows,
+  window: (state, query) =>
+    evaluateWindows(state, query) ??
+      (state.clockJumpMs
+        ? evaluateWindows(state, { ...query, nowMs: query.nowMs - state.clockJumpMs })
+        : undefined),
   stagedStop: ({ stops }, { change }) =>
     change && endless(stops?.find((stop) => isStagedChange(change, stop.change))?.reason),
 };
@@ -309,20 +316,22 @@ function evaluateRolloutPause({ rollouts }: HoldState, { operation, change }: Qu
 }
 
 function evaluateClusterPause(
-  { maintenance }: HoldState,
+  state: HoldState,
   { action, machine, nowMs }: Query,
 ): Evaluation {
-  const isExcepted = machine !== undefined && maintenance?.pause?.except.includes(machine);
+  const pause = state.maintenance?.pause;
+  const isExcepted = machine !== undefined && pause?.except.includes(machine);
   if (isExcepted && action !== "repair") return undefined;
-  return evaluatePause(maintenance?.pause, RolloutReason.ClusterPaused, maintenance, nowMs);
+  return evaluatePause(pause, RolloutReason.ClusterPaused, state, nowMs);
 }
 
 function evaluatePause(
   pause: MaintenancePause | undefined,
   reasonOf: (...details: PauseDetails) => Reason,
-  maintenance: ClusterMaintenanceSpec | undefined,
-  nowMs: number,
+  { maintenance, clockJumpMs }: HoldState,
+  systemMs: number,
 ): Evaluation {
+  const nowMs = withoutJumpMs(systemMs, clockJumpMs);
   if (pause === undefined || nowMs >= endMsOf(pause)) return undefined;
   const [blocker, endMs] = [reasonOf(...detailsOf(pause)), endMsOf(pause)];
   if (endMs === Infinity) return endless(blocker);

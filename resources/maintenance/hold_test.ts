@@ -57,6 +57,27 @@ for (const [name, spec, now, expected] of CASES) {
   });
 }
 
+Deno.test("a jump of the clock ends no pause and opens no window, and closes none that is open at both times", () => {
+  const holdAt = (spec: MessageInitShape<typeof Schema>, now: string, jumpHours: number) =>
+    findHold({ maintenance: create(Schema, spec), clockJumpMs: jumpHours * 3_600_000 }, "request", {
+      nowMs: Date.parse(now),
+    })?.kind ?? "open";
+  const pause = { until: at("2026-01-05T12:00Z") };
+  deepStrictEqual([3, 1, 0, -3].map((hours) => holdAt({ pause }, "2026-01-05T13:00Z", hours)), [
+    "pause",
+    "open",
+    "open",
+    "open",
+  ]);
+  deepStrictEqual([3, 1, -1, -3].map((hours) => holdAt({ windows }, "2026-01-04T00:00Z", hours)), [
+    "window",
+    "open",
+    "open",
+    "window",
+  ]);
+  assert.equal(holdAt({}, "2026-01-04T00:00Z", 3), "open");
+});
+
 Deno.test("findCronProblem() describes each invalid cron expression", () => {
   for (const sound of ["0 2 * * 7", "*/15 1-4 * jan-mar mon,fri", "0 0 29 2 *", "0 2 * * sat#1"]) {
     assert.equal(findCronProblem(sound), undefined, sound);

@@ -6,6 +6,7 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { enrol } from "../../access/accounts/testing.ts";
 import { AuditLog } from "../../access/audit/log.ts";
 import { type Clock, systemClock } from "../../lib/base/clock.ts";
@@ -14,6 +15,9 @@ import { silentLogger } from "../../lib/base/log.ts";
 import { createWrongClock, type WrongClock } from "../../lib/base/testing_wrong_clock.ts";
 import { clusterSecretsController } from "../../controllers/clusters/cluster_secrets.ts";
 import { talosConfigController } from "../../controllers/clusters/talos_config.ts";
+import { CLUSTER_HOLDS } from "../../controllers/shared/holds.ts";
+import { defineController } from "../../lib/cosi/controller.ts";
+import { outside } from "../../lib/cosi/inputs.ts";
 import { createState } from "../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import { startHarness } from "../../lib/cosi/testing.ts";
@@ -26,6 +30,8 @@ import { ClusterConfigVersion, ClusterUUID } from "../../resources/cluster/clust
 import { KubernetesToken } from "../../resources/kubernetes/session.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineReadmission } from "../../resources/link/admission.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { findHold } from "../../resources/maintenance/hold.ts";
 import { TalosConfig } from "../../resources/talos/talos_session.ts";
 import { parseConfig } from "../../server/config/parse_config.ts";
 import { ChangeHistory } from "../../server/changes/history/change_history.ts";
@@ -182,4 +188,31 @@ Deno.test("the certificates of a cluster are valid after the clock is corrected"
   await untilValid(false);
   await harness.restart(...start(createWrongClock(0)));
   await untilValid(true);
+});
+
+Deno.test("a controller's pause outlasts a jump of the clock until the time is confirmed", async () => {
+  const clock = createWrongClock();
+  const reporter = defineController({
+    name: "test.HoldController",
+    primary: Cluster,
+    inputs: { holds: CLUSTER_HOLDS, nowMs: outside(() => clock.nowMs()) },
+    output: ClusterConfigVersion,
+    plan: (_cluster, { holds, nowMs }) => {
+      const hold = findHold(holds, "start", { nowMs });
+      return { kind: "write", spec: { version: `${hold?.kind ?? "open"} at ${nowMs}` } };
+    },
+  });
+  await using harness = startHarness(reporter, { clock });
+  const pause = { until: timestampFromMs(clock.nowMs() + DAY_MS) };
+  await harness.create(ClusterMaintenance, "one", { pause });
+  clock.setError(ERROR_MS);
+  await harness.create(Cluster, "one", {});
+  const until = (kind: string) =>
+    harness.eventually(ClusterConfigVersion, "one", ({ spec }) => {
+      strictEqual(spec.version, `${kind} at ${clock.nowMs()}`);
+    });
+  await until("pause");
+  clock.pass(CONFIRM_MS);
+  await harness.restart(reporter);
+  await until("open");
 });

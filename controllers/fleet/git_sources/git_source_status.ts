@@ -3,7 +3,7 @@
 /** Syncs each git source: after its interval, a change of its inputs, a webhook or a call. @module */
 
 import { create } from "@bufbuild/protobuf";
-import type { Clock } from "../../../lib/base/clock.ts";
+import { type Clock, withoutJumpMs } from "../../../lib/base/clock.ts";
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
@@ -105,7 +105,7 @@ function actorOf(
     purpose: `${managerNameOf(id)} at ${commit}`,
     signal: AbortSignal.any([signal, requestsOf(requests, id).running.signal]),
     precondition() {
-      const hold = peekGlobalPause(state, clock.nowMs());
+      const hold = peekGlobalPause(state, withoutJumpMs(clock.nowMs(), clock.jumpMs?.()));
       if (hold !== undefined) throw new CodedError("aborted", hold.blocker.message);
       const stored = peekResource(state, GitSource, id);
       if (stored?.metadata.phase === "running" && !hasChanged(stored.spec, spec)) return;
@@ -203,10 +203,11 @@ async function compare(
   const differences = await findDifferences(ports, name, upgrades.definitions, doubts);
   upgrades.checkCurrent();
   const allowDestructive = spec.allowDestructive && !isRestored;
-  const own = findSourcePause(spec, ports.clock.nowMs());
+  const timeMs = withoutJumpMs(ports.clock.nowMs(), ports.clock.jumpMs?.());
+  const own = findSourcePause(spec, timeMs);
   const pause = own
     ? GitSourceReason.GitSourceSuspended(...detailsOf(own))
-    : peekGlobalPause(ports.state, ports.clock.nowMs())?.blocker;
+    : peekGlobalPause(ports.state, timeMs)?.blocker;
   const permission = {
     ...requestsOf(ports.requests, name),
     commit,

@@ -2,6 +2,7 @@
 
 /** The effects of pause, resume, abort, skip and approve. Each changes the spec that it is given. @module */
 
+import { withoutJumpMs } from "../../../lib/base/clock.ts";
 import {
   type StagedCluster,
   StagedCluster_State as State,
@@ -45,8 +46,9 @@ function pause(spec: StagedUpgradeSpec, command: Command, nowMs: number): void {
 }
 
 /** Resumes a staged upgrade whose pause has reached its end. */
-export function endExpiredPause(spec: StagedUpgradeSpec, nowMs: number): void {
-  if (spec.phase !== Phase.PAUSED || nowMs < endMsOf(spec.pause ?? ENDLESS_PAUSE)) return;
+export function endExpiredPause(spec: StagedUpgradeSpec, nowMs: number, clockJumpMs: number): void {
+  const endMs = endMsOf(spec.pause ?? ENDLESS_PAUSE);
+  if (spec.phase !== Phase.PAUSED || withoutJumpMs(nowMs, clockJumpMs) < endMs) return;
   resume(spec, { verb: Verb.RESUME, actor: "the end of its pause", cluster: "" }, nowMs);
 }
 

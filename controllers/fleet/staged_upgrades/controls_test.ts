@@ -12,7 +12,7 @@ import { endExpiredPause } from "./controls.ts";
 Deno.test("the end of a pause resumes no staged upgrade that has failed during it", () => {
   const phases = [Phase.PAUSED, Phase.FAILED].map((phase) => {
     const spec = create(StagedUpgradeSpecSchema, { phase, pause: { until: timestampFromMs(5) } });
-    endExpiredPause(spec, 5);
+    endExpiredPause(spec, 5, 0);
     return spec.phase;
   });
   deepStrictEqual(phases, [Phase.RUNNING, Phase.FAILED]);

@@ -14,11 +14,18 @@
 
 import { clone, create, equals } from "@bufbuild/protobuf";
 import { momentOf } from "../../../lib/base/listening.ts";
-import type { Clock } from "../../../lib/base/clock.ts";
+import { type Clock, withoutJumpMs } from "../../../lib/base/clock.ts";
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
-import { every, type FactsOf, type Found, onDemand, one } from "../../../lib/cosi/inputs.ts";
+import {
+  CLOCK_JUMP,
+  every,
+  type FactsOf,
+  type Found,
+  onDemand,
+  one,
+} from "../../../lib/cosi/inputs.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { draftOf, newMetadata, peekResource } from "../../../lib/cosi/typed.ts";
@@ -81,6 +88,7 @@ export interface StagedUpgradePorts extends CheckPorts {
 
 const INPUTS = {
   current: one(StagedUpgrade),
+  clockJumpMs: CLOCK_JUMP,
   command: one(StagedUpgradeCommand),
   manifests: one(StagedManifestSync),
   offers: every(OfferedTalosVersion),
@@ -174,7 +182,7 @@ export function stagedUpgradeController(
 }
 
 /** The stored status, after the changes of the spec and the last command. */
-function followRequests({ spec }: Upgrade, { current, command, nowMs }: Facts) {
+function followRequests({ spec }: Upgrade, { current, command, nowMs, clockJumpMs }: Facts) {
   const { schema } = StagedUpgrade;
   const status = current ? clone(schema, current.spec) : create(schema);
   const settings = settingsOf(spec);
@@ -195,7 +203,7 @@ function followRequests({ spec }: Upgrade, { current, command, nowMs }: Facts) {
     status.observedCommand = command.spec.id;
   }
   if (spec.paused) control(status, { ...bySpec, verb: Verb.PAUSE }, nowMs);
-  endExpiredPause(status, nowMs);
+  endExpiredPause(status, nowMs, clockJumpMs);
   status.observedPaused = spec.paused;
   return status;
 }
@@ -224,7 +232,8 @@ function planUpgrade(upgrade: Upgrade, facts: Facts): Plan<typeof StagedUpgrade,
     settings,
     observe(cluster) {
       const [{ id }, { change }] = [upgrade.metadata, settings];
-      const seen = observeCluster(state, cluster, nowMs, id, facts.checkRuns.get(cluster));
+      const timeMs = withoutJumpMs(nowMs, facts.clockJumpMs);
+      const seen = observeCluster(state, cluster, timeMs, id, facts.checkRuns.get(cluster));
       return seen && change ? withChange(seen, cluster, { ...facts, upgrade: id, change }) : seen;
     },
     manifests: manifests?.spec.syncs ?? [],

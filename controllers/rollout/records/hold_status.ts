@@ -8,7 +8,7 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import type { Clock } from "../../../lib/base/clock.ts";
+import { type Clock, withoutJumpMs } from "../../../lib/base/clock.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { many, narrowedMany, onDemand, one, outside, unread } from "../../../lib/cosi/inputs.ts";
 import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
@@ -109,7 +109,7 @@ export function deriveRolloutHolds(
     controls.find(({ rollout }) => rollout === stored?.id);
   const paused = rollouts.flatMap((each) => {
     const { rollout = "", pause } = controlOf(each) ?? {};
-    if (pause === undefined || nowMs >= endMsOf(pause)) return [];
+    if (pause === undefined || withoutJumpMs(nowMs, holds.clockJumpMs) >= endMsOf(pause)) return [];
     return {
       rollout,
       pause,

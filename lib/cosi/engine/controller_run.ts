@@ -353,7 +353,7 @@ function createWork(controller: Controller, shared: RunShared): Work {
   const onWrite = (): void => metrics.countWrite(name);
   const types = controller.mapped.map(({ type }) => type);
   if (controller.shape !== "collector") types.push(controller.primary);
-  const reader = createReader({ state, controller: name, types, onRead });
+  const reader = createReader({ state, controller: name, types, onRead, clock: shared.clock });
   const writer = new StateWriter({ state, name, onWrite });
   const outputs = new Outputs({ state, writer, name, declaration: controller.output, onRead });
   return controller.shape === "collector"

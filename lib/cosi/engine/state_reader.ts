@@ -20,6 +20,7 @@ export interface ReaderOptions {
   readonly controller: string;
   readonly types: readonly ResourceType[];
   readonly onRead: () => void;
+  readonly clock?: Reader<ResourceType>["clock"];
 }
 
 /** Makes the reader of a controller. */
@@ -36,6 +37,7 @@ export function createReader(options: ReaderOptions): Reader<ResourceType> {
     );
   };
   return {
+    clock: options.clock,
     ...view.peek && view.snapshot && {
       view: {
         peek: (ref) => (check(ref), view.peek?.(ref)),
@@ -81,6 +83,7 @@ export function countReads(
   const { view } = reader;
   const counted = <L extends readonly unknown[]>(list: L): L => (add(list.length), list);
   return {
+    clock: reader.clock,
     ...view && {
       view: {
         peek: (ref) => (add(1), view.peek(ref)),
