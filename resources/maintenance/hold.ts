@@ -56,6 +56,8 @@ const ACTIONS = {
   start: [...LOCKS, "stateRestore", ...PAUSES, "rolloutPause", "joinFault", "window", "stagedStop"],
   /** A call under a slot, or one that needs none. Half a change is worse than one that outlasts its window. */
   continue: [...LOCKS, "stateRestore", ...PAUSES, "rolloutPause"],
+  /** A healthy machine that still has the slot of its last change gets another one. */
+  reuseSlot: ["window"],
   /** A drain, reboot or wipe. The table of guards waives some of these for a broken machine. */
   disrupt: [
     ...LOCKS,

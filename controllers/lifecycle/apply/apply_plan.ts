@@ -47,6 +47,7 @@ import { type ConfigAction, kept } from "../config_facts.ts";
 import { isRefused } from "../../config/last_change.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";
 import { planReturn, wasSkippedByRollout } from "../../rollout/gate/return_plan.ts";
+import { isFailedPhase } from "../../rollout/observer/phases.ts";
 import { planTrial, trialFailure } from "./trial_plan.ts";
 import { prepareInPlace } from "./in_place_drain.ts";
 import { expecting } from "./drift.ts";
@@ -137,7 +138,9 @@ function planWithSlot(
   if (canaryWait !== undefined && mayRequestSlot(facts.slotState)) {
     return pause(machine, facts, canaryWait);
   }
-  const blocker = isRunning ? findApplyBlocker(machine, facts) : facts.slotState.clusterLock;
+  const blocker = isRunning
+    ? findApplyBlocker(machine, facts) ?? findNextChangeBlocker(machine, facts)
+    : facts.slotState.clusterLock;
   if (blocker !== undefined) return pause(machine, facts, blocker, isRunning);
   if (isRunning && applying !== sha256 && needsNewCanary(facts)) {
     return pause(machine, facts, RolloutReason.WaitingForRolloutSlot());
@@ -158,6 +161,17 @@ export function findApplyBlocker(
   return findChangeBlocker(slotState) ??
     findHold(slotState.holds ?? {}, "continue", { nowMs, machine: id, operation: "config" })
       ?.blocker;
+}
+
+/** The window admitted one change. Only a failed machine gets the next one, which may be its fix. */
+function findNextChangeBlocker(
+  { metadata: { id } }: Resource<typeof ClusterMachine>,
+  { current, slotState, nowMs, observation, verdict, admission }: ApplyFacts,
+): Reason | undefined {
+  if (current?.spec.gate !== GateState.PENDING || current.spec.applyingSha256 !== "") return;
+  if (isFailedPhase(observation?.phase) || verdict?.isOverdue || admission?.hasFailed) return;
+  return findHold(slotState.holds ?? {}, "reuseSlot", { nowMs, machine: id, operation: "config" })
+    ?.blocker;
 }
 
 /** Whether the slot was assigned for an earlier configuration, which a canary had passed. */
