@@ -9,10 +9,10 @@ import { MovedClusterSchema, PinnedSettingsSchema } from "../../../proto/gen/bat
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { compareDefaults } from "./server_defaults.ts";
 
-Deno.test("a move names the policies that the target lacks, but none that is always on", async () => {
+Deno.test("a move names the policies that the target lacks", async () => {
   const state = createState({ store: openMemoryStore() }, []);
   await putResource(state, RiskPolicy, { id: RISK_POLICY_ID, spec: { canaryDrains: true } });
-  const safeguards = ["risks.canaryDrains", "risks.keepReplicas", "risks.strictSettings"];
+  const safeguards = ["risks.canaryDrains", "risks.keepReplicas"];
   const cluster = create(MovedClusterSchema, { name: "a", safeguards });
   deepStrictEqual([...compareDefaults(state, cluster, create(PinnedSettingsSchema))], [
     "the cluster loses these protections, unless you configure them on the target: risks.keepReplicas",

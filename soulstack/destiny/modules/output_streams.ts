@@ -31,10 +31,7 @@ export function isCut(fields: Fields, stream: Stream): boolean {
 
 /** Returns the end of a stream that was cut, or an empty string. */
 export function tailOf(fields: Fields, stream: Stream): string {
-  if (!isCut(fields, stream)) return "";
-  // Agents of 0.2.0 send one tail: that of stderr, or of stdout if stderr is blank.
-  const isOnly = (stream === "stdout") === (textField(fields, "stderr").trim() === "");
-  return textField(fields, `${stream}_tail`) || (isOnly ? textField(fields, "output_tail") : "");
+  return isCut(fields, stream) ? textField(fields, `${stream}_tail`) : "";
 }
 
 /** Returns the last lines of both streams. If both have any, each line names its stream. */

@@ -50,10 +50,10 @@ Deno.test("a long output keeps its last whole lines, until the run has stored to
 
 Deno.test("a line that the agent has cut is dropped, since it may hold a part of a secret", () => {
   const stdout = "full\n" + "sesame-".padStart((64 << 10) - 5);
-  deepStrictEqual(store([exec("x")], { stdout, output_tail: "me-1234\nend\n" }), [
+  deepStrictEqual(store([exec("x")], { stdout, stdout_tail: "me-1234\nend\n" }), [
     { ...NOTHING, stdout: "end\n", truncated: true },
   ]);
-  deepStrictEqual(store([exec("x")], { stdout, stderr: "slow\n", output_tail: "slow\n" }), [
+  deepStrictEqual(store([exec("x")], { stdout, stderr: "slow\n" }), [
     { ...NOTHING, stdout: "full\n", stderr: "slow\n", truncated: true },
   ]);
 });
