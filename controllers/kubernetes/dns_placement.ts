@@ -14,6 +14,8 @@ import {
 import { codeOf } from "../../lib/base/errors.ts";
 
 const PODS = "/api/v1/namespaces/kube-system/pods?labelSelector=k8s-app%3Dkube-dns";
+const DEPLOYMENTS =
+  "/apis/apps/v1/namespaces/kube-system/deployments?labelSelector=k8s-app%3Dkube-dns";
 
 /** The placement of the replicas. */
 export type DnsPlacement =
@@ -50,7 +52,13 @@ export async function readDnsOutage(
   try {
     const pods = (await list(PODS)).map(readListedPod).filter(occupiesNode);
     const [pod] = pods;
-    if (pod === undefined || pods.some(({ isReady }) => isReady)) return "";
+    if (pods.some(({ isReady }) => isReady)) return "";
+    if (pod === undefined) {
+      // A cluster may run without CoreDNS.
+      const isWanted = (await list(DEPLOYMENTS))
+        .some((each) => valueAt(each, "spec", "replicas") !== 0);
+      return isWanted ? "its Deployment has no pod" : "";
+    }
     const state = pod.node === "" ? "Pending" : "its readiness probe has not passed";
     return `${pod.name}: ${pod.error || state}`;
   } catch (error) {

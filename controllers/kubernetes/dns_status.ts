@@ -2,7 +2,7 @@
 
 /**
  * Records whether all CoreDNS replicas run on one node, and moves one of them in a new cluster.
- * It also records that none of them is ready there, for the command that creates the cluster.
+ * It also records that none of them is ready there, because such a cluster does not work yet.
  *
  * Talos's manifest only prefers different nodes, so the first node that is ready gets both replicas.
  * One eviction lets the scheduler choose again. It leaves the Deployment as Talos made it.

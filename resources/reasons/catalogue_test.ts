@@ -28,7 +28,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     TalosAPIUnreachable TalosUpgradeInProgress TargetUnreachable WaitingForBootstrap
     WaitingForDisruptionBudget WaitingForHealthChecks WaitingForVolumeDetach DisruptionCallFailed
     MachineOutOfService ShutdownPending WaitingForHook WaitingForReplicas WaitingForGracePeriod
-    RebootInProgress HelmHookRunning CniChangeInTest
+    RebootInProgress HelmHookRunning CniChangeInTest CoreDNSNotReady
     WaitingForCanary WaitingForStateStore WaitingForProbeBaseline
     WaitingForControlPlaneHandover WaitingForDependency WaitingForDeprovisioning WaitingForEtcd
     WaitingForFinalizers WaitingForHealthBaseline WaitingForHealthyMachine WaitingForMachineData

@@ -115,6 +115,13 @@ export const ClusterReason = defineReasons({
     outlook: "Batuta continues when the Kubernetes API is ready.",
     remedies: [READ_API_SERVER_LOG],
   },
+  CoreDNSNotReady: {
+    severity: "progress",
+    message: (state: string) => `no CoreDNS pod is ready: ${state}`,
+    description: "The machines of a new cluster are ready, but its pods have no DNS yet. If that " +
+      "lasts, the pod network (CNI) or the registry may be failing: see " +
+      "`kubectl get pods --all-namespaces`.",
+  },
   KubernetesAPIDown: {
     severity: "blocked",
     message: "the Kubernetes API is unreachable",

@@ -110,9 +110,9 @@ export async function runClusterCreate(word: string, options: CreateOptions): Pr
     }
     const untilMs = Date.now() + timeoutMs;
     await followProgress({ state, channel }, name, { state: "ready" }, timeoutMs);
+    await awaitFirstPods(state, name, untilMs);
     console.log(
-      await awaitFirstPods(state, name, untilMs) ??
-        `cluster ${name} is ready; to use it, run:\n  ${sh`batuta ctl kubeconfig ${name}`}\n  kubectl get nodes`,
+      `cluster ${name} is ready; to use it, run:\n  ${sh`batuta ctl kubeconfig ${name}`}\n  kubectl get nodes`,
     );
   });
 }

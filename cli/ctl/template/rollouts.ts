@@ -2,7 +2,7 @@
 
 /** Reports the rollouts of the clusters that a sync has written. @module */
 
-import { CodedError } from "../../../lib/base/errors.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
 import { oneLine } from "../../../lib/base/words.ts";
 import type { ChangeSet } from "../../../resources/templates/change_set.ts";
 import type { Server } from "../answers.ts";
@@ -36,10 +36,15 @@ export async function reportRollouts(
       isLate ||= waitMs !== undefined && cause === "";
       continue;
     }
-    const result = isInSync
-      ? `cluster ${cluster} matches its template`
-      : await awaitFirstPods(server.state, cluster, untilMs) ?? `cluster ${cluster} is ready`;
-    console.log(result);
+    const dnsFailure = isInSync
+      ? undefined
+      : await awaitFirstPods(server.state, cluster, untilMs).then(() => undefined, formatError);
+    if (dnsFailure !== undefined) {
+      failures.push(dnsFailure);
+      isLate = true;
+      continue;
+    }
+    console.log(`cluster ${cluster} ${isInSync ? "matches its template" : "is ready"}`);
     if (first === undefined) continue;
     console.error(`batuta: the rollout of cluster ${cluster} continues: ${oneLine(first.message)}`);
   }

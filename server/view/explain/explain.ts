@@ -37,7 +37,7 @@ import type { FilteredView } from "../filtered_view.ts";
 import { listDrained } from "../../../resources/maintenance/drains.ts";
 import { isConnected, machineFinder, type Row } from "../fleet/row.ts";
 import type { Explanation } from "./explanation.ts";
-import { findingOf, findingOfQuorum, findingOfRestore } from "./findings.ts";
+import { findingOf, findingOfDns, findingOfQuorum, findingOfRestore } from "./findings.ts";
 import { incidentOf } from "./incident.ts";
 import { causesOf } from "./problems.ts";
 import { describeResource } from "./render.ts";
@@ -124,7 +124,7 @@ export class Explainer {
     return refusal === undefined ? tree : { ...tree, because: [this.#leaf(ref.id, refusal)] };
   }
 
-  /** No controller waits for a finished drain, a refused member, a lost quorum or a restore. */
+  /** No controller waits for a finished drain, a refused member, a lost quorum, a restore or DNS. */
   async #cluster(ref: Ref): Promise<Explanation> {
     const tree = await this.#withSource(ref);
     const drained = listDrained(peekResource(this.#reader, ClusterDisruptions, ref.id)?.spec)
@@ -141,6 +141,7 @@ export class Explainer {
       ...this.#ofCluster(ref.id, findingOfQuorum),
       ...this.#ofCluster(ref.id, findingOfLostCluster),
       ...this.#ofCluster(ref.id, findingOfRestore),
+      ...this.#ofCluster(ref.id, findingOfDns),
       ...this.#refusedMembers(ref.id),
       ...drained,
     ];

@@ -35,6 +35,7 @@ import {
 } from "../../../resources/maintenance/disruption.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { listDrained } from "../../../resources/maintenance/drains.ts";
+import { ClusterDnsStatus } from "../../../resources/risk/independence.ts";
 import { API_WAITS } from "../fleet/suspects.ts";
 import { ServerFault } from "../../../resources/system/server.ts";
 import { findingOfServerFault } from "./server_causes.ts";
@@ -182,5 +183,13 @@ export function findingOfRestore(reader: FindingReader, cluster: string): Findin
   const [first, ...others] = new Set([...unresolved, ...isResumed ? [] : differences]);
   if (first === undefined) return undefined;
   const reason = BackupReason.ClusterDiffersAfterRestore(first, others.length);
+  return { ...findingOf(reader.findMachine, cluster, reason), cluster };
+}
+
+/** The finding for a new cluster whose machines are ready, and whose DNS is not. */
+export function findingOfDns(reader: FindingReader, cluster: string): Finding | undefined {
+  const outage = peekResource(reader, ClusterDnsStatus, cluster)?.spec.outage;
+  if (!outage || !peekResource(reader, ClusterStatus, cluster)?.spec.ready) return undefined;
+  const reason = ClusterReason.CoreDNSNotReady(outage);
   return { ...findingOf(reader.findMachine, cluster, reason), cluster };
 }

@@ -3,6 +3,7 @@
 import { doesNotMatch, match, ok } from "node:assert/strict";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { startWithSpares } from "../lifecycle/new_clusters.ts";
+import { expectOutput } from "../rollouts/scenario.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 
 const CILIUM = "{apiVersion: v1, kind: ConfigMap, metadata: {name: cilium-config}, data: {}}";
@@ -16,6 +17,8 @@ Deno.test("the plan of a new cluster warns if nothing would serve its Services",
 });
 
 const DNS_PODS = "/api/v1/namespaces/kube-system/pods?labelSelector=k8s-app=kube-dns";
+const DNS_DEPLOYMENTS =
+  "/apis/apps/v1/namespaces/kube-system/deployments?labelSelector=k8s-app=kube-dns";
 
 function startWithDnsStatus(): Promise<Fixture> {
   return startWithSpares(1, ({ site }) => {
@@ -38,9 +41,17 @@ function dnsPod(isReady: boolean) {
 Deno.test("a new cluster is not called ready while no CoreDNS pod starts", async () => {
   await using fixture = await startWithDnsStatus();
   fixture.world.objects.set(DNS_PODS, [dnsPod(false)]);
-  const output = await fixture.ctl("cluster create two --control-planes spare-1");
-  match(output, /cluster two run, but no CoreDNS pod is ready: coredns-1: ContainerCreating/);
-  doesNotMatch(output, /cluster two is ready/);
+  const create = "cluster create two --control-planes spare-1 --timeout 5m";
+  const outage = /no CoreDNS pod is ready: coredns-1: ContainerCreating/;
+  doesNotMatch(await expectOutput(fixture, create, outage, { outcome: "failed" }), /two is ready/);
+  match(await fixture.ctl("explain two"), outage);
+  fixture.world.objects.set(DNS_PODS, []);
+  fixture.world.objects.set(DNS_DEPLOYMENTS, [{ spec: { replicas: 2 } }]);
+  await fixture.wait(1);
+  match(await fixture.ctl("explain two"), /its Deployment has no pod/);
+  fixture.world.objects.set(DNS_DEPLOYMENTS, []);
+  await fixture.wait(1);
+  doesNotMatch(await fixture.ctl("explain two"), /CoreDNS/);
 });
 
 Deno.test("a new cluster is ready once a slow CoreDNS pod has started", async () => {
