@@ -167,7 +167,14 @@ export async function createCluster(context: StepContext): Promise<void> {
     await ctl(["apply", "-f", "-"], stabilizationDocument(plan, options.stabilization));
   }
   await waitForMachines(context, membersOf(plan).length);
-  await ctl(["kubeconfig", plan.cluster, kubeconfig, "--service-account=acceptance", "--ttl=24h"]);
+  await ctl([
+    "kubeconfig",
+    plan.cluster,
+    kubeconfig,
+    "--service-account=acceptance",
+    "--groups=system:masters",
+    "--ttl=24h",
+  ]);
   await waitForHealthy(context);
 }
 

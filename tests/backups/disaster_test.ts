@@ -72,7 +72,15 @@ Deno.test(
         slots !== "xfs" && slots[0]?.sealedData
       ),
     );
-    await run(0, "ctl", "kubeconfig", "one", `${laptop}/kubeconfig`, "--service-account", "ci");
+    await run(
+      0,
+      "ctl",
+      "kubeconfig",
+      "one",
+      `${laptop}/kubeconfig`,
+      "--service-account=ci",
+      "--groups=system:masters",
+    );
     const kubectl = (line: string) =>
       runProgram("kubectl", [
         `--kubeconfig=${laptop}/kubeconfig`,

@@ -79,7 +79,14 @@ export async function startRealCluster(
   const untilReady = (): Promise<unknown> =>
     eventually("the cluster is ready", () => ctl(["cluster", "status", "lab", "--timeout", "3m"]));
   await untilReady().catch((cause) => Promise.reject(new Error(lab.log(), { cause })));
-  await ctl(["kubeconfig", "lab", kubeconfig, "--service-account=test", "--ttl=24h"]);
+  await ctl([
+    "kubeconfig",
+    "lab",
+    kubeconfig,
+    "--service-account=test",
+    "--groups=system:masters",
+    "--ttl=24h",
+  ]);
   const databases = await startDatabases(cleanup, directory);
   const environment = {
     kubernetes,

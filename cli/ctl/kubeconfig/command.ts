@@ -26,7 +26,7 @@ export function kubeconfigCommand(): CommandUnknownOpts {
     )
     .option(
       "--groups <names>",
-      'comma-separated Kubernetes groups of the --service-account token (default: "system:masters")',
+      "comma-separated Kubernetes groups of the token; required with --service-account",
     )
     .option("--ttl <duration>", 'lifetime of the --service-account token (default: "8760h")')
     .addOption(

@@ -61,10 +61,15 @@ function requestOf({ serviceAccount, groups, ttl, breakGlass }: KubeconfigOption
   if (seconds === undefined) {
     throw usageError(`--ttl must be a duration in h, m or s, such as 720h: got "${ttl}"`);
   }
+  if (groups === undefined) {
+    throw usageError(
+      "--service-account needs --groups: name groups that have a RoleBinding, or system:masters for full access",
+    );
+  }
   return {
     serviceAccount: true,
     serviceAccountUser: serviceAccount,
-    serviceAccountGroups: (groups ?? "system:masters").split(",").map((name) => name.trim()).filter(
+    serviceAccountGroups: groups.split(",").map((name) => name.trim()).filter(
       (name) => name !== "",
     ),
     serviceAccountTtl: durationFromMs(Math.round(seconds * 1_000)),
