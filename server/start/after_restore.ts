@@ -8,7 +8,7 @@
 
 import { existsSync } from "node:fs";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
-import { readRestoreNotes, restoreMarkerOf } from "../../lib/cosi/store/backup/restore.ts";
+import { readRestoreNotes, restoreMarkerOf } from "../../lib/cosi/store/restore_marker.ts";
 import {
   beginRestoreChecks,
   hasOlderRestoreCheck,

@@ -8,12 +8,13 @@
  * @module
  */
 
-import { existsSync, linkSync, readFileSync, renameSync, statSync } from "node:fs";
+import { linkSync, renameSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { writeAtomically } from "../../../base/atomic_write.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { realPathOf } from "../real_path.ts";
+import { readRestoreNotes, restoreMarkerOf } from "../restore_marker.ts";
 import type { StateFiles } from "./back_up.ts";
 import { checkDatabase, checkState, type KeyAccess } from "./check_state.ts";
 import { describeFile, type Manifest, readManifest } from "./manifest.ts";
@@ -86,17 +87,6 @@ export async function restore({ keys, directory, ...options }: RestoreOptions): 
   } finally {
     for (const { draft } of prepared) await Deno.remove(draft).catch(() => {});
   }
-}
-
-/** The file beside a restored state that tells the server to compare it with the machines. */
-export function restoreMarkerOf(statePath: string): string {
-  return `${realPathOf(statePath)}.restored`;
-}
-
-/** The notes of all restores since the server last started. */
-export function readRestoreNotes(statePath: string): string[] {
-  const marker = restoreMarkerOf(statePath);
-  return existsSync(marker) ? readFileSync(marker, "utf8").trimEnd().split("\n").slice(1) : [];
 }
 
 async function writeMarker(path: string, { createdAt }: Manifest, notes: readonly string[]) {

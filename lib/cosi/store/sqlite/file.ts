@@ -19,6 +19,8 @@ import {
   createFile,
   explainCommitError,
   explainSqliteError,
+  extendLog,
+  isLogCutShort,
   LOG_PAGES,
   openDatabase,
   openLog,
@@ -82,13 +84,16 @@ export class SqliteFile {
   #lastRow = -Infinity;
   #readCount = 0;
 
-  constructor(name: string, codec: Codec) {
+  /** @param onLostWrites Called before anything is written, if the log was cut short. */
+  constructor(name: string, codec: Codec, onLostWrites?: () => void) {
     const path = this.path = realPathOf(name);
     this.#codec = codec;
     this.#copyWatch = new CheckpointPauseWatcher(path);
     createFile(path, codec);
+    const hasLostWrites = isLogCutShort(path);
     this.#database = openDatabase(path);
     try {
+      if (hasLostWrites) onLostWrites?.();
       this.#salt = this.#check();
       for (const row of this.#database.prepare("SELECT kind, namespace, type FROM kinds").all()) {
         const kind = { namespace: String(row.namespace), type: String(row.type) };
@@ -105,6 +110,7 @@ export class SqliteFile {
       this.#touch = prepare("UPDATE kinds SET revision = ?, count = count + ? WHERE kind = ?");
       this.#setMeta = prepare("INSERT OR REPLACE INTO meta (name, value) VALUES (?, ?)");
       this.#log = openLog(path);
+      extendLog(this.#log);
     } catch (error) {
       this.#database.close();
       throw explainSqliteError("read", path, error);
@@ -313,6 +319,7 @@ export class SqliteFile {
     try {
       // VACUUM attaches a database, which the runtime forbids a process with few permissions.
       this.#database.exec("PRAGMA wal_checkpoint(TRUNCATE)");
+      extendLog(this.#log);
     } catch (error) {
       throw explainSqliteError("compact", this.path, error);
     }

@@ -10,6 +10,8 @@
 import { randomBytes } from "node:crypto";
 import {
   existsSync,
+  fstatSync,
+  ftruncateSync,
   linkSync,
   openSync,
   renameSync,
@@ -130,6 +132,23 @@ export function openLog(path: string): number {
     return openSync(`${path}-wal`, "r+");
   } catch (error) {
     throw explainSqliteError("open", path, error);
+  }
+}
+
+/**
+ * Whether the log has been cut short, and has lost the last writes. An open database keeps its log at
+ * the full size, and a closed one has none.
+ */
+export function isLogCutShort(path: string): boolean {
+  return (statSync(`${path}-wal`, { throwIfNoEntry: false })?.size ?? LOG_BYTES) < LOG_BYTES;
+}
+
+/** Gives an open log its full size again. The added zeros take no space. */
+export function extendLog(log: number): void {
+  try {
+    if (fstatSync(log).size < LOG_BYTES) ftruncateSync(log, LOG_BYTES);
+  } catch {
+    // Under a limit of the file size the state still works, and is checked after a crash.
   }
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { formatError } from "../../../base/errors.ts";
 import { changed, draft, KIND, ref, specText } from "../../state/conformance.ts";
@@ -262,3 +263,28 @@ Deno.test({
     }
   },
 });
+
+Deno.test("a log that was cut short marks the state as restored, and a whole or compacted one does not", () =>
+  withFile(async (path) => {
+    const store = await openSqliteStore({ path, keys: undefined });
+    const state = await openState({ store });
+    /** Opens the files as a crash would leave them. */
+    const isMarked = async (name: string, logBytes?: number): Promise<boolean> => {
+      const copy = `${path}-${name}`;
+      for (const suffix of ["", "-wal"]) await Deno.copyFile(path + suffix, copy + suffix);
+      if (logBytes !== undefined) await Deno.truncate(`${copy}-wal`, logBytes);
+      await (await open(copy)).close();
+      return existsSync(`${copy}.restored`);
+    };
+    await state.create(draft("a", "spec"));
+    const marks = [
+      await isMarked("whole"),
+      await isMarked("empty", 0),
+      await isMarked("cut", 5_000),
+    ];
+    await store.compact?.();
+    marks.push(await isMarked("compacted"));
+    await state.close();
+    await (await open(path)).close();
+    deepStrictEqual([...marks, existsSync(`${path}.restored`)], [false, true, true, false, false]);
+  }));
