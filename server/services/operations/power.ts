@@ -6,6 +6,7 @@
  * @module
  */
 
+import { allFinished } from "../../../lib/base/awaitable.ts";
 import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import { withEtcdMutex } from "../../../controllers/safety/etcd/mutex.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
@@ -69,6 +70,25 @@ export async function reboot(
   const ofDrain = isDrained ? "it stays drained" : "it is not drained first";
   const effect = cluster === undefined ? `it ${verb}` : `it ${verb}; ${ofDrain}`;
   return { effects: [effect, ...ofEtcd, ...ofEndpoint], isQueued: false };
+}
+
+/** Stores the requests of a rolling reboot in one commit, or none if one of them is refused. */
+export async function rebootInTurn(
+  operations: readonly Operation[],
+  { now, powerCycle }: PowerRequest,
+): Promise<void> {
+  const request = (operation: Operation): Promise<void> => {
+    const { state, id, cluster } = operation;
+    const policy = cluster === undefined ? undefined : readDisruptionPolicy(state, cluster, id);
+    return putRequest(operation, DisruptionPurpose.REBOOT, {
+      now,
+      powerCycle: powerCycle || policy?.settings.rebootMode === "powercycle",
+      overridesLock: false,
+    });
+  };
+  operations.forEach(requireConnected);
+  await allFinished(operations.map((operation) => request({ ...operation, dryRun: true })));
+  await allFinished(operations.map(request));
 }
 
 /** The hold that a queued reboot will wait for. */

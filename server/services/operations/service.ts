@@ -35,7 +35,7 @@ import { checkHealth, healthReaderOf } from "./health.ts";
 import { followTask, planTask, startTask } from "./lifecycle.ts";
 import { keep, replace, setLocked, wipeMember } from "./membership.ts";
 import { returnToService, takeOutOfService } from "./out_of_service.ts";
-import { powerOn, reboot, shutDown } from "./power.ts";
+import { powerOn, reboot, rebootInTurn, shutDown } from "./power.ts";
 import { previewRelease, release, requireDead } from "./release.ts";
 import { cancelReboot, cordon, drain, uncordon } from "./requests.ts";
 import { createDestructiveCalls } from "./destructive_calls.ts";
@@ -122,9 +122,20 @@ export function createOperationService(parts: OperationParts): Service {
       const request = { machine: readId("machine", machine), dryRun: true };
       return checkHealth(begin(parts, call, "check", request), healthGate, tolerated, baseline);
     },
-    reboot: (request, call) => {
-      const machine = readId("machine", request.machine);
-      return reboot(begin(parts, call, "reboot", { ...request, machine }), request);
+    reboot: async (request, call) => {
+      const operationOf = (id: string): Operation =>
+        begin(parts, call, "reboot", { ...request, machine: readId("machine", id) });
+      const { machine, furtherMachines, rolling, force } = request;
+      if (furtherMachines.length === 0) return await reboot(operationOf(machine), request);
+      if (!rolling || force) {
+        throw new CodedError(
+          "invalidArgument",
+          "Cannot reboot several machines: further_machines needs rolling, without force",
+        );
+      }
+      const operations = [machine, ...furtherMachines].map(operationOf);
+      await rebootInTurn([...new Map(operations.map((each) => [each.id, each])).values()], request);
+      return { isQueued: true };
     },
     cancelReboot: write("cancel the reboot of", cancelReboot),
     cordon: serve("cordon", cordon),
@@ -141,7 +152,10 @@ export function createOperationService(parts: OperationParts): Service {
       ...await write("return", returnToService)(request, call),
       isQueued: true,
     }),
-    shutdown: serve<PowerRequest>("shut down", shutDown),
+    shutdown: serve<PowerRequest>("shut down", (operation, request) => {
+      if (request.furtherMachines.length === 0) return shutDown(operation, request);
+      throw refusal(operation, "further_machines is only for a rolling reboot");
+    }),
     powerOn: write("power on", powerOn),
     lock: write("lock", (operation) => setLocked(operation, true)),
     unlock: write("unlock", (operation) => setLocked(operation, false)),

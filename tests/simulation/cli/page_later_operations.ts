@@ -165,7 +165,7 @@ const settings: Stage = async (fixture) => {
         rebooting("one", "one-workers", [1, 2, 3].map((at) => row(`worker-${at}`)), false).plan(
           api,
         ),
-      /Reboot worker-3/,
+      /Reboot worker-1, worker-2, worker-3/,
     ],
   ];
 };

@@ -3,11 +3,16 @@
 /** The action for the preview dialog that reboots machines one after another. @module */
 
 import { refOf } from "../../../lib/cosi/resource.ts";
+import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
 import { planCalls } from "../../core/operations/call_plan.ts";
 import type { Proposal } from "../../core/preview/proposal.ts";
+import { call } from "../../core/preview/steps.ts";
+import { formatList } from "../../core/text/format.ts";
 import { ctl } from "../../core/text/safe.ts";
+
+const MAX_NAMES = 10;
 
 /** Reboots the unlocked machines of a cluster, or of one of its sets. */
 export function rebooting(
@@ -24,13 +29,19 @@ export function rebooting(
         rows,
         (row) => row.isLocked ? "locked" : "free",
       );
-      if (free.length === 0) return { steps: [], problems: ["There is no unlocked machine"] };
+      const [machine, ...furtherMachines] = free.map((row) => row.id);
+      if (machine === undefined) return { steps: [], problems: ["There is no unlocked machine"] };
       const plan = await planCalls(api, "Reboot", free, { rolling: true, powerCycle });
       // As with the command, nothing is requested unless every machine can be rebooted.
       if (plan.skipped?.length) return { steps: [], problems: plan.skipped };
       const flags = [...set ? ["--set", set] : [], ...powerCycle ? ["--power-cycle"] : []];
+      const request = { machine, furtherMachines, rolling: true, powerCycle, namesButtons: true };
+      const text = `Reboot ${formatList(free.map(({ name }) => name), MAX_NAMES)}`;
       return {
         ...plan,
+        steps: [
+          call(text, async () => void await api.client(MachineOperationService).reboot(request)),
+        ],
         skipped: locked.map(({ name }) => `${name}: it is locked`),
         command: ctl("cluster", "reboot", id, ...flags),
         follow: [refOf(Cluster, id)],
