@@ -20,6 +20,7 @@ import { listResources, peekResource, type StateView } from "../../lib/cosi/type
 import { EtcdRecoveryStatus, isRecovering } from "../../resources/backup/etcd_recovery.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
+import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import {
   ClusterMaintenance,
@@ -38,6 +39,8 @@ import { detailsOf, ENDLESS_PAUSE } from "../../resources/maintenance/pause.ts";
 /** The machines of a fault change often in an outage, and concern no hold. */
 const FAULTS = narrowedEvery(ServerFault, (spec) => spec?.blocksJoins ? spec.message : undefined);
 
+const GIT_SOURCES = narrowedEvery(GitSourceStatus, (spec) => spec?.revertedVersions ?? []);
+
 function sourcesOf(ofCluster: <T extends ResourceType>(type: T) => Input<T, Found<T>>) {
   return {
     cluster: ofCluster(Cluster),
@@ -48,6 +51,7 @@ function sourcesOf(ofCluster: <T extends ResourceType>(type: T) => Input<T, Foun
     recovery: ofCluster(EtcdRecoveryStatus),
     stops: every(StagedStop),
     faults: FAULTS,
+    gitSources: GIT_SOURCES,
     clockJumpMs: CLOCK_JUMP,
   };
 }
@@ -90,6 +94,7 @@ export function peekHolds(state: StateView, cluster: string): HoldState {
     recovery: peekResource(state, EtcdRecoveryStatus, cluster),
     stops: listResources(state, StagedStop),
     faults: listResources(state, ServerFault),
+    gitSources: listResources(state, GitSourceStatus),
   });
 }
 
@@ -99,7 +104,12 @@ function toHoldState(
 ): HoldState {
   const stops = (sources.stops ?? []).filter(({ spec }) => spec.clusters.includes(name));
   const fault = sources.faults?.find(({ spec }) => spec.blocksJoins);
+  const [revert] = (sources.gitSources ?? []).flatMap(({ metadata, spec }) =>
+    spec.revertedVersions.filter(({ cluster }) => cluster === name)
+      .map(({ talos, kubernetes }) => ({ source: metadata.id, talos, kubernetes }))
+  );
   return {
+    ...revert && { revert },
     cluster: sources.cluster?.metadata,
     maintenance: sources.maintenance?.spec,
     globalPause: sources.globalPauses?.[0]?.spec.pause,

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The only evaluation of holds: locks, restores, pauses, maintenance windows, faults of the server and
- * the stops of staged upgrades. A caller names its action, and {@linkcode ACTIONS} says which holds apply to it.
+ * The only evaluation of holds: locks, restores, pauses, maintenance windows, faults of the server,
+ * the stops of staged upgrades and reverts in git. A caller names its action, and {@linkcode ACTIONS}
+ * says which holds apply to it.
  *
  * A new kind of hold is an entry of {@linkcode EVALUATORS}, with its source in
  * `controllers/shared/holds.ts`. A new way past a hold is a row of {@linkcode OVERRIDES}.
@@ -22,6 +23,7 @@ import type {
 import type { RolloutKind } from "../cluster/operation_kinds.ts";
 import { type PauseDetails, RolloutReason } from "../reasons/rollout.ts";
 import { BackupReason } from "../reasons/backup.ts";
+import { GitSourceReason } from "../reasons/git_sources.ts";
 import type { Metadata } from "../../lib/cosi/resource.ts";
 import type { StagedStopSpec_Change } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { ANNOTATION_CLUSTER_LOCKED, ANNOTATION_MACHINE_LOCKED } from "../labels.ts";
@@ -42,6 +44,7 @@ export type HoldKind =
   | "exemptionOfOtherChange"
   | "window"
   | "stagedStop"
+  | "gitRevert"
   | "joinFault";
 
 const LOCKS = ["clusterLock", "machineLock"] as const;
@@ -51,9 +54,26 @@ export const PAUSES = ["pause", "globalPause"] as const;
 /** The holds that apply to each action, in the order in which they are reported. */
 const ACTIONS = {
   /** An upgrade or a CA rotation of a cluster begins, or takes its next step. */
-  startOperation: ["clusterLock", "etcdRestore", ...PAUSES, "rolloutPause", "window", "stagedStop"],
+  startOperation: [
+    "clusterLock",
+    "etcdRestore",
+    ...PAUSES,
+    "rolloutPause",
+    "window",
+    "stagedStop",
+    "gitRevert",
+  ],
   /** A machine gets a rollout slot. An etcd restore may need its change. */
-  start: [...LOCKS, "stateRestore", ...PAUSES, "rolloutPause", "joinFault", "window", "stagedStop"],
+  start: [
+    ...LOCKS,
+    "stateRestore",
+    ...PAUSES,
+    "rolloutPause",
+    "joinFault",
+    "window",
+    "stagedStop",
+    "gitRevert",
+  ],
   /** A call under a slot, or one that needs none. Half a change is worse than one that outlasts its window. */
   continue: [...LOCKS, "stateRestore", ...PAUSES, "rolloutPause"],
   /** A healthy machine that still has the slot of its last change gets another one. */
@@ -128,6 +148,12 @@ export interface HoldState {
   readonly joinFault?: Reason | undefined;
   /** A jump of the server's clock that is not confirmed. It ends no pause and opens no window. */
   readonly clockJumpMs?: number;
+  /** The versions that a git source no longer wants, while its way back is held. */
+  readonly revert?: {
+    readonly source: string;
+    readonly talos: string;
+    readonly kubernetes: string;
+  };
   /** An urgent staged patch may run beside a staged upgrade of the versions. */
   readonly stops?: readonly {
     readonly upgrade: string;
@@ -246,6 +272,12 @@ const EVALUATORS: Record<HoldKind, (state: HoldState, query: Query) => Evaluatio
         : undefined),
   stagedStop: ({ stops }, { change }) =>
     change && endless(stops?.find((stop) => isStagedChange(change, stop.change))?.reason),
+  gitRevert: ({ revert }, { change }) =>
+    endless(
+      (change?.kind === "talos" || change?.kind === "kubernetes") &&
+        revert?.[change.kind] === change.version &&
+        GitSourceReason.GitUpgradeReverted(revert.source, change.version),
+    ),
 };
 
 /** A drain, a removal and a defragmentation name no operation. Only some configurations reboot. */

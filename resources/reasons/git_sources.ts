@@ -109,7 +109,28 @@ export const GitSourceReason = defineReasons({
     message: (resource: string) =>
       `syncing ${resource} deletes data or wipes machines, and waits for a confirmation`,
     description: "A git source changes nothing of a cluster until an Admin confirms its data loss.",
-    remedies: ["Review `batuta ctl source status` and run the command that it prints, or revert."],
+    remedies: [
+      "If the loss is not intended, correct the repository. After a replacement by hand, commit the new machine's UUID.",
+      {
+        description: "Review `batuta ctl source status`, and run the command that it prints.",
+        loss: { loss: "data", loses: "the machines and resources that the status lists" },
+      },
+    ],
+  },
+  GitUpgradeReverted: {
+    severity: "actionRequired",
+    message: (source: string, version: string) =>
+      `the upgrade to ${version} is stopped, because git source ${source} has a lower version; ` +
+      `"${sh`batuta ctl source status ${source}`}" says why that commit waits`,
+    description: "A commit takes an upgrade back, and cannot be applied yet. No further machine " +
+      "gets the version.",
+    remedies: [
+      "To finish the upgrade, commit its version again. Kubernetes cannot go back by a minor version.",
+      {
+        description: "To go back, run the command that `batuta ctl source status` prints.",
+        loss: { loss: "availability", loses: "each upgraded machine, while it is downgraded" },
+      },
+    ],
   },
   GitRiskNotAcknowledged: {
     severity: "actionRequired",

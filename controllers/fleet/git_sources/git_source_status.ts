@@ -45,6 +45,7 @@ import type { Definition } from "./definitions.ts";
 import { findDifferences, refusalOf, type StoredResources } from "./differences.ts";
 import { findLostDefinitions } from "./ownership.ts";
 import type { Revision } from "./repository.ts";
+import { findRevertedVersions } from "./reverted_versions.ts";
 import { applyReview, reviewDifferences } from "./review.ts";
 import { stagePatches } from "./staged_patches.ts";
 import {
@@ -193,7 +194,7 @@ async function compare(
   },
   { patches: records, isRestored }: SyncFacts["before"],
   signal: AbortSignal,
-): Promise<Pick<Observation, "review" | "upgrade" | "patches">> {
+): Promise<Pick<Observation, "review" | "upgrade" | "patches" | "revertedVersions">> {
   const { metadata: { id: name }, spec } = source;
   const upgrades = new SourceUpgrades(
     ports.state,
@@ -225,7 +226,8 @@ async function compare(
     delegation: { stagedUpgrade: stagedUpgrade || staged.stagedUpgrade, stagedClusters },
     reason: staged.reason ?? ofVersions.reason,
   };
-  if (upgrade.differences.length === 0) return { review, upgrade, patches };
+  const revertedVersions = findRevertedVersions(ports.state, review.differences);
+  if (upgrade.differences.length === 0) return { review, upgrade, patches, revertedVersions };
   const generated = !satisfies(ports.changes.roleOf(spec.runAs) ?? "None", "Operator")
     ? upgrade.differences.map((each) => ({
       ...each,
@@ -237,6 +239,7 @@ async function compare(
     review: await reviewDifferences(ports, all, permission, actor, review),
     upgrade,
     patches,
+    revertedVersions,
   };
 }
 

@@ -15,6 +15,7 @@ import type { Reason } from "../../../lib/base/reason.ts";
 import type { Write } from "../../../lib/cosi/plan.ts";
 import type {
   GitClusterPatches,
+  GitRevertedVersions,
   GitSourceConfig,
   GitSourceStatusSpec,
 } from "../../../proto/gen/batuta/git_source_pb.ts";
@@ -40,6 +41,7 @@ export interface SyncFacts extends Revision {
   readonly review?: Review;
   readonly upgrade?: UpgradePlan;
   readonly patches?: readonly GitClusterPatches[];
+  readonly revertedVersions?: readonly GitRevertedVersions[];
 }
 
 type Fields = Omit<
@@ -171,7 +173,10 @@ export function planSourceSync(
   const { appliedCommit, appliedMs, inventory, drift, driftDiffs, driftMs } = before;
   const { stagedUpgrade, stagedClusters } = facts.upgrade?.delegation ?? before;
   const patches = [...facts.patches ?? before.patches];
+  const pause = findSourcePause(spec, facts.nowMs);
   const kept = {
+    // Users pause a source to change versions by hand.
+    revertedVersions: pause ? [] : [...facts.revertedVersions ?? before.revertedVersions],
     isRestored: before.isRestored || facts.hasRestoreCheck === true,
     isCommitInvalid: facts.commit === undefined ? before.isCommitInvalid : facts.isInvalid === true,
     ...{ commit, appliedCommit, appliedMs, inventory, drift, driftDiffs, driftMs },
@@ -181,7 +186,6 @@ export function planSourceSync(
     hostKey: hostKey ?? before.hostKey,
     hostKeyOrigin: hostKey ? originOf(spec.url) : before.hostKeyOrigin,
   };
-  const pause = findSourcePause(spec, facts.nowMs);
   const pausedMs = pause ? endMsOf(pause) - facts.nowMs : Infinity;
   const write = (waiting: Reason | undefined, fields: Fields, action?: SyncAction) => {
     // A user may resume or abort a stopped staged upgrade at any time.

@@ -33,6 +33,7 @@ const GUARD_OF: Record<HoldKind, keyof Holds> = {
   exemptionOfOtherChange: "pause",
   window: "window",
   stagedStop: "pause",
+  gitRevert: "pause",
 };
 
 const OPERATION_OF: Readonly<Record<Purpose, RolloutKind | undefined>> = {

@@ -26,7 +26,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/git_source.proto.
  */
 export const file_batuta_git_source: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvZ2l0X3NvdXJjZS5wcm90bxIGYmF0dXRhIvABChFHaXRTb3VyY2VTZXR0aW5ncxILCgN1cmwYASABKAkSCwoDcmVmGAIgASgJEgwKBHBhdGgYAyABKAkSDwoHYWNjb3VudBgEIAEoCRIYChBpbnRlcnZhbF9zZWNvbmRzGAUgASgNEhkKEWFsbG93X2Rlc3RydWN0aXZlGAYgASgIEgoKAmNhGAcgASgJEhEKCWhvc3Rfa2V5cxgIIAMoCRIPCgdpbmNsdWRlGAkgAygJEg8KB2V4Y2x1ZGUYCiADKAkSLAoIdXBncmFkZXMYCyABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzIqcBChJHaXRVcGdyYWRlU2V0dGluZ3MSEAoIc3RyYXRlZ3kYASABKAkSDgoGY2FuYXJ5GAIgASgJEg0KBXdhdmVzGAMgAygJEgwKBHNvYWsYBCABKAkSEwoLY29uY3VycmVuY3kYBSABKA0SFAoMbWF4X2ZhaWx1cmVzGAYgASgNEhUKDWFsbF9tYW5pZmVzdHMYByABKAgSEAoIYXBwcm92YWwYCCABKAkiXgoOR2l0Q3JlZGVudGlhbHMSEAoIdXNlcm5hbWUYASABKAkSEAoIcGFzc3dvcmQYAiABKAkSFwoPc3NoX3ByaXZhdGVfa2V5GAMgASgJEg8KB2FnZV9rZXkYBCABKAkiwgMKD0dpdFNvdXJjZUNvbmZpZxILCgN1cmwYBiABKAkSCwoDcmVmGAcgASgJEgwKBHBhdGgYCCABKAkSDwoHYWNjb3VudBgJIAEoCRIQCghpbnRlcnZhbBgKIAEoCRIZChFhbGxvd19kZXN0cnVjdGl2ZRgLIAEoCBIRCglzdXNwZW5kZWQYDCABKAgSEAoIdXNlcm5hbWUYDSABKAkSFwoPcGFzc3dvcmRfc2VjcmV0GA4gASgJEhYKDnNzaF9rZXlfc2VjcmV0GA8gASgJEhYKDndlYmhvb2tfc2VjcmV0GBAgASgJEgoKAmNhGBEgASgJEhEKCWhvc3Rfa2V5cxgSIAMoCRIlCgZydW5fYXMYEyABKAsyFS5iYXR1dGEuU3RvcmVkQWNjb3VudBIPCgdpbmNsdWRlGBQgAygJEg8KB2V4Y2x1ZGUYFSADKAkSLAoIdXBncmFkZXMYFiABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzEhYKDmFnZV9rZXlfc2VjcmV0GBcgASgJEicKBXBhdXNlGBggASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2VKBAgBEAYipQEKDUdpdFNvdXJjZVNwZWMSKwoIc2V0dGluZ3MYASABKAsyGS5iYXR1dGEuR2l0U291cmNlU2V0dGluZ3MSKwoLY3JlZGVudGlhbHMYAiABKAsyFi5iYXR1dGEuR2l0Q3JlZGVudGlhbHMSFgoOd2ViaG9va19zZWNyZXQYAyABKAkSDwoHdXNlcl9pZBgEIAEoCRIRCglzdXNwZW5kZWQYBSABKAgi2AQKE0dpdFNvdXJjZVN0YXR1c1NwZWMSDgoGY29tbWl0GAEgASgJEhYKDmFwcGxpZWRfY29tbWl0GAIgASgJEhIKCmFwcGxpZWRfbXMYAyABKAESDAoEY29kZRgEIAEoCRIPCgdtZXNzYWdlGAUgASgJEiYKBmVycm9ycxgGIAMoCzIWLmJhdHV0YS5HaXRTb3VyY2VFcnJvchIPCgdwZW5kaW5nGAcgAygJEhMKC2Rlc3RydWN0aXZlGAggAygJEhQKDGNvbmZpcm1hdGlvbhgJIAEoCRINCgVkcmlmdBgKIAMoCRIQCghkcmlmdF9tcxgLIAEoARItCglpbnZlbnRvcnkYDCADKAsyGi5iYXR1dGEuR2l0TWFuYWdlZFJlc291cmNlEhUKDXBlbmRpbmdfZGlmZnMYDSADKAkSEwoLZHJpZnRfZGlmZnMYDiADKAkSJQoEaGVsZBgPIAMoCzIXLmJhdHV0YS5HaXRIZWxkUmVzb3VyY2USEAoIaG9zdF9rZXkYECABKAkSFwoPaG9zdF9rZXlfb3JpZ2luGBEgASgJEhYKDnN0YWdlZF91cGdyYWRlGBIgASgJEhcKD3N0YWdlZF9jbHVzdGVycxgTIAMoCRInCgdpZ25vcmVkGBQgAygLMhYuYmF0dXRhLkdpdFNvdXJjZUVycm9yEioKB3BhdGNoZXMYFSADKAsyGS5iYXR1dGEuR2l0Q2x1c3RlclBhdGNoZXMSEwoLaXNfcmVzdG9yZWQYFiABKAgSGQoRaXNfY29tbWl0X2ludmFsaWQYFyABKAgicAoRR2l0Q2x1c3RlclBhdGNoZXMSDwoHY2x1c3RlchgBIAEoCRIPCgdhcHBsaWVkGAIgASgJEg4KBndhbnRlZBgDIAEoCRIWCg5zdGFnZWRfdXBncmFkZRgEIAEoCRIRCglpc19yZXBhaXIYBSABKAgiYAoPR2l0SGVsZFJlc291cmNlEgwKBG5hbWUYASABKAkSDAoEY29kZRgCIAEoCRIUCgxjb25maXJtYXRpb24YAyABKAkSGwoFcmlza3MYBCADKAsyDC5iYXR1dGEuUmlzayI9Cg5HaXRTb3VyY2VFcnJvchIMCgRmaWxlGAEgASgJEgwKBGxpbmUYAiABKA0SDwoHbWVzc2FnZRgDIAEoCSJMChJHaXRNYW5hZ2VkUmVzb3VyY2USDAoEdHlwZRgBIAEoCRIKCgJpZBgCIAEoCRIMCgRmaWxlGAMgASgJEg4KBmNvbW1pdBgEIAEoCSLcAQoNR2l0U291cmNlSW5mbxIMCgRuYW1lGAEgASgJEisKCHNldHRpbmdzGAIgASgLMhkuYmF0dXRhLkdpdFNvdXJjZVNldHRpbmdzEisKBnN0YXR1cxgDIAEoCzIbLmJhdHV0YS5HaXRTb3VyY2VTdGF0dXNTcGVjEhMKC3dlYmhvb2tfdXJsGAQgASgJEhIKCmNoZWNrZWRfbXMYBSABKAESEQoJc3VzcGVuZGVkGAYgASgIEicKBXBhdXNlGAcgASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2UiuQEKE0FkZEdpdFNvdXJjZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIrCghzZXR0aW5ncxgCIAEoCzIZLmJhdHV0YS5HaXRTb3VyY2VTZXR0aW5ncxIrCgtjcmVkZW50aWFscxgDIAEoCzIWLmJhdHV0YS5HaXRDcmVkZW50aWFscxIPCgd3ZWJob29rGAQgASgIEg8KB3JlcGxhY2UYBSABKAgSGAoQa2VlcF9jcmVkZW50aWFscxgGIAEoCCJAChFBZGRHaXRTb3VyY2VSZXBseRIWCg53ZWJob29rX3NlY3JldBgBIAEoCRITCgt3ZWJob29rX3VybBgCIAEoCSIXChVMaXN0R2l0U291cmNlc1JlcXVlc3QiPQoTTGlzdEdpdFNvdXJjZXNSZXBseRImCgdzb3VyY2VzGAEgAygLMhUuYmF0dXRhLkdpdFNvdXJjZUluZm8iOgoUU3luY0dpdFNvdXJjZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIUCgxjb25maXJtYXRpb24YAiABKAkieAoUUGxhbkdpdFNvdXJjZVJlcXVlc3QSKgoDYWRkGAEgASgLMhsuYmF0dXRhLkFkZEdpdFNvdXJjZVJlcXVlc3RIABIsCgRzeW5jGAIgASgLMhwuYmF0dXRhLlN5bmNHaXRTb3VyY2VSZXF1ZXN0SABCBgoEY2FsbCJdChJQbGFuR2l0U291cmNlUmVwbHkSJQoGc291cmNlGAEgASgLMhUuYmF0dXRhLkdpdFNvdXJjZUluZm8SIAoEcGxhbhgCIAEoCzISLmJhdHV0YS5DaGFuZ2VQbGFuInUKF1N1c3BlbmRHaXRTb3VyY2VSZXF1ZXN0EgwKBG5hbWUYASABKAkSEQoJc3VzcGVuZGVkGAIgASgIEg4KBnJlYXNvbhgDIAEoCRIpCgV1bnRpbBgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiFwoVU3VzcGVuZEdpdFNvdXJjZVJlcGx5IiYKFlJlbW92ZUdpdFNvdXJjZVJlcXVlc3QSDAoEbmFtZRgBIAEoCSIWChRSZW1vdmVHaXRTb3VyY2VSZXBseTKnAwoQR2l0U291cmNlU2VydmljZRI9CgNBZGQSGy5iYXR1dGEuQWRkR2l0U291cmNlUmVxdWVzdBoZLmJhdHV0YS5BZGRHaXRTb3VyY2VSZXBseRJCCgRMaXN0Eh0uYmF0dXRhLkxpc3RHaXRTb3VyY2VzUmVxdWVzdBobLmJhdHV0YS5MaXN0R2l0U291cmNlc1JlcGx5EjsKBFN5bmMSHC5iYXR1dGEuU3luY0dpdFNvdXJjZVJlcXVlc3QaFS5iYXR1dGEuR2l0U291cmNlSW5mbxJACgRQbGFuEhwuYmF0dXRhLlBsYW5HaXRTb3VyY2VSZXF1ZXN0GhouYmF0dXRhLlBsYW5HaXRTb3VyY2VSZXBseRJJCgdTdXNwZW5kEh8uYmF0dXRhLlN1c3BlbmRHaXRTb3VyY2VSZXF1ZXN0Gh0uYmF0dXRhLlN1c3BlbmRHaXRTb3VyY2VSZXBseRJGCgZSZW1vdmUSHi5iYXR1dGEuUmVtb3ZlR2l0U291cmNlUmVxdWVzdBocLmJhdHV0YS5SZW1vdmVHaXRTb3VyY2VSZXBseWIGcHJvdG8z", [file_batuta_account, file_batuta_change_set, file_batuta_maintenance, file_batuta_risk, file_google_protobuf_timestamp]);
+  fileDesc("ChdiYXR1dGEvZ2l0X3NvdXJjZS5wcm90bxIGYmF0dXRhIvABChFHaXRTb3VyY2VTZXR0aW5ncxILCgN1cmwYASABKAkSCwoDcmVmGAIgASgJEgwKBHBhdGgYAyABKAkSDwoHYWNjb3VudBgEIAEoCRIYChBpbnRlcnZhbF9zZWNvbmRzGAUgASgNEhkKEWFsbG93X2Rlc3RydWN0aXZlGAYgASgIEgoKAmNhGAcgASgJEhEKCWhvc3Rfa2V5cxgIIAMoCRIPCgdpbmNsdWRlGAkgAygJEg8KB2V4Y2x1ZGUYCiADKAkSLAoIdXBncmFkZXMYCyABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzIqcBChJHaXRVcGdyYWRlU2V0dGluZ3MSEAoIc3RyYXRlZ3kYASABKAkSDgoGY2FuYXJ5GAIgASgJEg0KBXdhdmVzGAMgAygJEgwKBHNvYWsYBCABKAkSEwoLY29uY3VycmVuY3kYBSABKA0SFAoMbWF4X2ZhaWx1cmVzGAYgASgNEhUKDWFsbF9tYW5pZmVzdHMYByABKAgSEAoIYXBwcm92YWwYCCABKAkiXgoOR2l0Q3JlZGVudGlhbHMSEAoIdXNlcm5hbWUYASABKAkSEAoIcGFzc3dvcmQYAiABKAkSFwoPc3NoX3ByaXZhdGVfa2V5GAMgASgJEg8KB2FnZV9rZXkYBCABKAkiwgMKD0dpdFNvdXJjZUNvbmZpZxILCgN1cmwYBiABKAkSCwoDcmVmGAcgASgJEgwKBHBhdGgYCCABKAkSDwoHYWNjb3VudBgJIAEoCRIQCghpbnRlcnZhbBgKIAEoCRIZChFhbGxvd19kZXN0cnVjdGl2ZRgLIAEoCBIRCglzdXNwZW5kZWQYDCABKAgSEAoIdXNlcm5hbWUYDSABKAkSFwoPcGFzc3dvcmRfc2VjcmV0GA4gASgJEhYKDnNzaF9rZXlfc2VjcmV0GA8gASgJEhYKDndlYmhvb2tfc2VjcmV0GBAgASgJEgoKAmNhGBEgASgJEhEKCWhvc3Rfa2V5cxgSIAMoCRIlCgZydW5fYXMYEyABKAsyFS5iYXR1dGEuU3RvcmVkQWNjb3VudBIPCgdpbmNsdWRlGBQgAygJEg8KB2V4Y2x1ZGUYFSADKAkSLAoIdXBncmFkZXMYFiABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzEhYKDmFnZV9rZXlfc2VjcmV0GBcgASgJEicKBXBhdXNlGBggASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2VKBAgBEAYipQEKDUdpdFNvdXJjZVNwZWMSKwoIc2V0dGluZ3MYASABKAsyGS5iYXR1dGEuR2l0U291cmNlU2V0dGluZ3MSKwoLY3JlZGVudGlhbHMYAiABKAsyFi5iYXR1dGEuR2l0Q3JlZGVudGlhbHMSFgoOd2ViaG9va19zZWNyZXQYAyABKAkSDwoHdXNlcl9pZBgEIAEoCRIRCglzdXNwZW5kZWQYBSABKAgikAUKE0dpdFNvdXJjZVN0YXR1c1NwZWMSDgoGY29tbWl0GAEgASgJEhYKDmFwcGxpZWRfY29tbWl0GAIgASgJEhIKCmFwcGxpZWRfbXMYAyABKAESDAoEY29kZRgEIAEoCRIPCgdtZXNzYWdlGAUgASgJEiYKBmVycm9ycxgGIAMoCzIWLmJhdHV0YS5HaXRTb3VyY2VFcnJvchIPCgdwZW5kaW5nGAcgAygJEhMKC2Rlc3RydWN0aXZlGAggAygJEhQKDGNvbmZpcm1hdGlvbhgJIAEoCRINCgVkcmlmdBgKIAMoCRIQCghkcmlmdF9tcxgLIAEoARItCglpbnZlbnRvcnkYDCADKAsyGi5iYXR1dGEuR2l0TWFuYWdlZFJlc291cmNlEhUKDXBlbmRpbmdfZGlmZnMYDSADKAkSEwoLZHJpZnRfZGlmZnMYDiADKAkSJQoEaGVsZBgPIAMoCzIXLmJhdHV0YS5HaXRIZWxkUmVzb3VyY2USEAoIaG9zdF9rZXkYECABKAkSFwoPaG9zdF9rZXlfb3JpZ2luGBEgASgJEhYKDnN0YWdlZF91cGdyYWRlGBIgASgJEhcKD3N0YWdlZF9jbHVzdGVycxgTIAMoCRInCgdpZ25vcmVkGBQgAygLMhYuYmF0dXRhLkdpdFNvdXJjZUVycm9yEioKB3BhdGNoZXMYFSADKAsyGS5iYXR1dGEuR2l0Q2x1c3RlclBhdGNoZXMSEwoLaXNfcmVzdG9yZWQYFiABKAgSGQoRaXNfY29tbWl0X2ludmFsaWQYFyABKAgSNgoRcmV2ZXJ0ZWRfdmVyc2lvbnMYGCADKAsyGy5iYXR1dGEuR2l0UmV2ZXJ0ZWRWZXJzaW9ucyJJChNHaXRSZXZlcnRlZFZlcnNpb25zEg8KB2NsdXN0ZXIYASABKAkSDQoFdGFsb3MYAiABKAkSEgoKa3ViZXJuZXRlcxgDIAEoCSJwChFHaXRDbHVzdGVyUGF0Y2hlcxIPCgdjbHVzdGVyGAEgASgJEg8KB2FwcGxpZWQYAiABKAkSDgoGd2FudGVkGAMgASgJEhYKDnN0YWdlZF91cGdyYWRlGAQgASgJEhEKCWlzX3JlcGFpchgFIAEoCCJgCg9HaXRIZWxkUmVzb3VyY2USDAoEbmFtZRgBIAEoCRIMCgRjb2RlGAIgASgJEhQKDGNvbmZpcm1hdGlvbhgDIAEoCRIbCgVyaXNrcxgEIAMoCzIMLmJhdHV0YS5SaXNrIj0KDkdpdFNvdXJjZUVycm9yEgwKBGZpbGUYASABKAkSDAoEbGluZRgCIAEoDRIPCgdtZXNzYWdlGAMgASgJIkwKEkdpdE1hbmFnZWRSZXNvdXJjZRIMCgR0eXBlGAEgASgJEgoKAmlkGAIgASgJEgwKBGZpbGUYAyABKAkSDgoGY29tbWl0GAQgASgJItwBCg1HaXRTb3VyY2VJbmZvEgwKBG5hbWUYASABKAkSKwoIc2V0dGluZ3MYAiABKAsyGS5iYXR1dGEuR2l0U291cmNlU2V0dGluZ3MSKwoGc3RhdHVzGAMgASgLMhsuYmF0dXRhLkdpdFNvdXJjZVN0YXR1c1NwZWMSEwoLd2ViaG9va191cmwYBCABKAkSEgoKY2hlY2tlZF9tcxgFIAEoARIRCglzdXNwZW5kZWQYBiABKAgSJwoFcGF1c2UYByABKAsyGC5iYXR1dGEuTWFpbnRlbmFuY2VQYXVzZSK5AQoTQWRkR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEisKCHNldHRpbmdzGAIgASgLMhkuYmF0dXRhLkdpdFNvdXJjZVNldHRpbmdzEisKC2NyZWRlbnRpYWxzGAMgASgLMhYuYmF0dXRhLkdpdENyZWRlbnRpYWxzEg8KB3dlYmhvb2sYBCABKAgSDwoHcmVwbGFjZRgFIAEoCBIYChBrZWVwX2NyZWRlbnRpYWxzGAYgASgIIkAKEUFkZEdpdFNvdXJjZVJlcGx5EhYKDndlYmhvb2tfc2VjcmV0GAEgASgJEhMKC3dlYmhvb2tfdXJsGAIgASgJIhcKFUxpc3RHaXRTb3VyY2VzUmVxdWVzdCI9ChNMaXN0R2l0U291cmNlc1JlcGx5EiYKB3NvdXJjZXMYASADKAsyFS5iYXR1dGEuR2l0U291cmNlSW5mbyI6ChRTeW5jR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEhQKDGNvbmZpcm1hdGlvbhgCIAEoCSJ4ChRQbGFuR2l0U291cmNlUmVxdWVzdBIqCgNhZGQYASABKAsyGy5iYXR1dGEuQWRkR2l0U291cmNlUmVxdWVzdEgAEiwKBHN5bmMYAiABKAsyHC5iYXR1dGEuU3luY0dpdFNvdXJjZVJlcXVlc3RIAEIGCgRjYWxsIl0KElBsYW5HaXRTb3VyY2VSZXBseRIlCgZzb3VyY2UYASABKAsyFS5iYXR1dGEuR2l0U291cmNlSW5mbxIgCgRwbGFuGAIgASgLMhIuYmF0dXRhLkNoYW5nZVBsYW4idQoXU3VzcGVuZEdpdFNvdXJjZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIRCglzdXNwZW5kZWQYAiABKAgSDgoGcmVhc29uGAMgASgJEikKBXVudGlsGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIXChVTdXNwZW5kR2l0U291cmNlUmVwbHkiJgoWUmVtb3ZlR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJIhYKFFJlbW92ZUdpdFNvdXJjZVJlcGx5MqcDChBHaXRTb3VyY2VTZXJ2aWNlEj0KA0FkZBIbLmJhdHV0YS5BZGRHaXRTb3VyY2VSZXF1ZXN0GhkuYmF0dXRhLkFkZEdpdFNvdXJjZVJlcGx5EkIKBExpc3QSHS5iYXR1dGEuTGlzdEdpdFNvdXJjZXNSZXF1ZXN0GhsuYmF0dXRhLkxpc3RHaXRTb3VyY2VzUmVwbHkSOwoEU3luYxIcLmJhdHV0YS5TeW5jR2l0U291cmNlUmVxdWVzdBoVLmJhdHV0YS5HaXRTb3VyY2VJbmZvEkAKBFBsYW4SHC5iYXR1dGEuUGxhbkdpdFNvdXJjZVJlcXVlc3QaGi5iYXR1dGEuUGxhbkdpdFNvdXJjZVJlcGx5EkkKB1N1c3BlbmQSHy5iYXR1dGEuU3VzcGVuZEdpdFNvdXJjZVJlcXVlc3QaHS5iYXR1dGEuU3VzcGVuZEdpdFNvdXJjZVJlcGx5EkYKBlJlbW92ZRIeLmJhdHV0YS5SZW1vdmVHaXRTb3VyY2VSZXF1ZXN0GhwuYmF0dXRhLlJlbW92ZUdpdFNvdXJjZVJlcGx5YgZwcm90bzM", [file_batuta_account, file_batuta_change_set, file_batuta_maintenance, file_batuta_risk, file_google_protobuf_timestamp]);
 
 /**
  * @generated from message batuta.GitSourceSettings
@@ -530,6 +530,13 @@ export type GitSourceStatusSpec = Message<"batuta.GitSourceStatusSpec"> & {
    * @generated from field: bool is_commit_invalid = 23;
    */
   isCommitInvalid: boolean;
+
+  /**
+   * The versions that a held commit takes back. No further machine gets them.
+   *
+   * @generated from field: repeated batuta.GitRevertedVersions reverted_versions = 24;
+   */
+  revertedVersions: GitRevertedVersions[];
 };
 
 /**
@@ -538,6 +545,35 @@ export type GitSourceStatusSpec = Message<"batuta.GitSourceStatusSpec"> & {
  */
 export const GitSourceStatusSpecSchema: GenMessage<GitSourceStatusSpec> = /*@__PURE__*/
   messageDesc(file_batuta_git_source, 5);
+
+/**
+ * The versions of a cluster on the server that are higher than those in git; empty for the others.
+ *
+ * @generated from message batuta.GitRevertedVersions
+ */
+export type GitRevertedVersions = Message<"batuta.GitRevertedVersions"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * @generated from field: string talos = 2;
+   */
+  talos: string;
+
+  /**
+   * @generated from field: string kubernetes = 3;
+   */
+  kubernetes: string;
+};
+
+/**
+ * Describes the message batuta.GitRevertedVersions.
+ * Use `create(GitRevertedVersionsSchema)` to create a new message.
+ */
+export const GitRevertedVersionsSchema: GenMessage<GitRevertedVersions> = /*@__PURE__*/
+  messageDesc(file_batuta_git_source, 6);
 
 /**
  * Digests of the patches in a cluster's template, with their secrets.
@@ -582,7 +618,7 @@ export type GitClusterPatches = Message<"batuta.GitClusterPatches"> & {
  * Use `create(GitClusterPatchesSchema)` to create a new message.
  */
 export const GitClusterPatchesSchema: GenMessage<GitClusterPatches> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 6);
+  messageDesc(file_batuta_git_source, 7);
 
 /**
  * @generated from message batuta.GitHeldResource
@@ -620,7 +656,7 @@ export type GitHeldResource = Message<"batuta.GitHeldResource"> & {
  * Use `create(GitHeldResourceSchema)` to create a new message.
  */
 export const GitHeldResourceSchema: GenMessage<GitHeldResource> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 7);
+  messageDesc(file_batuta_git_source, 8);
 
 /**
  * @generated from message batuta.GitSourceError
@@ -651,7 +687,7 @@ export type GitSourceError = Message<"batuta.GitSourceError"> & {
  * Use `create(GitSourceErrorSchema)` to create a new message.
  */
 export const GitSourceErrorSchema: GenMessage<GitSourceError> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 8);
+  messageDesc(file_batuta_git_source, 9);
 
 /**
  * @generated from message batuta.GitManagedResource
@@ -685,7 +721,7 @@ export type GitManagedResource = Message<"batuta.GitManagedResource"> & {
  * Use `create(GitManagedResourceSchema)` to create a new message.
  */
 export const GitManagedResourceSchema: GenMessage<GitManagedResource> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 9);
+  messageDesc(file_batuta_git_source, 10);
 
 /**
  * @generated from message batuta.GitSourceInfo
@@ -738,7 +774,7 @@ export type GitSourceInfo = Message<"batuta.GitSourceInfo"> & {
  * Use `create(GitSourceInfoSchema)` to create a new message.
  */
 export const GitSourceInfoSchema: GenMessage<GitSourceInfo> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 10);
+  messageDesc(file_batuta_git_source, 11);
 
 /**
  * @generated from message batuta.AddGitSourceRequest
@@ -788,7 +824,7 @@ export type AddGitSourceRequest = Message<"batuta.AddGitSourceRequest"> & {
  * Use `create(AddGitSourceRequestSchema)` to create a new message.
  */
 export const AddGitSourceRequestSchema: GenMessage<AddGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 11);
+  messageDesc(file_batuta_git_source, 12);
 
 /**
  * @generated from message batuta.AddGitSourceReply
@@ -812,7 +848,7 @@ export type AddGitSourceReply = Message<"batuta.AddGitSourceReply"> & {
  * Use `create(AddGitSourceReplySchema)` to create a new message.
  */
 export const AddGitSourceReplySchema: GenMessage<AddGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 12);
+  messageDesc(file_batuta_git_source, 13);
 
 /**
  * @generated from message batuta.ListGitSourcesRequest
@@ -825,7 +861,7 @@ export type ListGitSourcesRequest = Message<"batuta.ListGitSourcesRequest"> & {
  * Use `create(ListGitSourcesRequestSchema)` to create a new message.
  */
 export const ListGitSourcesRequestSchema: GenMessage<ListGitSourcesRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 13);
+  messageDesc(file_batuta_git_source, 14);
 
 /**
  * @generated from message batuta.ListGitSourcesReply
@@ -842,7 +878,7 @@ export type ListGitSourcesReply = Message<"batuta.ListGitSourcesReply"> & {
  * Use `create(ListGitSourcesReplySchema)` to create a new message.
  */
 export const ListGitSourcesReplySchema: GenMessage<ListGitSourcesReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 14);
+  messageDesc(file_batuta_git_source, 15);
 
 /**
  * @generated from message batuta.SyncGitSourceRequest
@@ -866,7 +902,7 @@ export type SyncGitSourceRequest = Message<"batuta.SyncGitSourceRequest"> & {
  * Use `create(SyncGitSourceRequestSchema)` to create a new message.
  */
 export const SyncGitSourceRequestSchema: GenMessage<SyncGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 15);
+  messageDesc(file_batuta_git_source, 16);
 
 /**
  * @generated from message batuta.PlanGitSourceRequest
@@ -895,7 +931,7 @@ export type PlanGitSourceRequest = Message<"batuta.PlanGitSourceRequest"> & {
  * Use `create(PlanGitSourceRequestSchema)` to create a new message.
  */
 export const PlanGitSourceRequestSchema: GenMessage<PlanGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 16);
+  messageDesc(file_batuta_git_source, 17);
 
 /**
  * @generated from message batuta.PlanGitSourceReply
@@ -921,7 +957,7 @@ export type PlanGitSourceReply = Message<"batuta.PlanGitSourceReply"> & {
  * Use `create(PlanGitSourceReplySchema)` to create a new message.
  */
 export const PlanGitSourceReplySchema: GenMessage<PlanGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 17);
+  messageDesc(file_batuta_git_source, 18);
 
 /**
  * @generated from message batuta.SuspendGitSourceRequest
@@ -957,7 +993,7 @@ export type SuspendGitSourceRequest = Message<"batuta.SuspendGitSourceRequest"> 
  * Use `create(SuspendGitSourceRequestSchema)` to create a new message.
  */
 export const SuspendGitSourceRequestSchema: GenMessage<SuspendGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 18);
+  messageDesc(file_batuta_git_source, 19);
 
 /**
  * @generated from message batuta.SuspendGitSourceReply
@@ -970,7 +1006,7 @@ export type SuspendGitSourceReply = Message<"batuta.SuspendGitSourceReply"> & {
  * Use `create(SuspendGitSourceReplySchema)` to create a new message.
  */
 export const SuspendGitSourceReplySchema: GenMessage<SuspendGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 19);
+  messageDesc(file_batuta_git_source, 20);
 
 /**
  * @generated from message batuta.RemoveGitSourceRequest
@@ -987,7 +1023,7 @@ export type RemoveGitSourceRequest = Message<"batuta.RemoveGitSourceRequest"> & 
  * Use `create(RemoveGitSourceRequestSchema)` to create a new message.
  */
 export const RemoveGitSourceRequestSchema: GenMessage<RemoveGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 20);
+  messageDesc(file_batuta_git_source, 21);
 
 /**
  * @generated from message batuta.RemoveGitSourceReply
@@ -1000,7 +1036,7 @@ export type RemoveGitSourceReply = Message<"batuta.RemoveGitSourceReply"> & {
  * Use `create(RemoveGitSourceReplySchema)` to create a new message.
  */
 export const RemoveGitSourceReplySchema: GenMessage<RemoveGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 21);
+  messageDesc(file_batuta_git_source, 22);
 
 /**
  * Writes GitSource resources together with their secrets, and starts syncs.

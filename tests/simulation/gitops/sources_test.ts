@@ -130,3 +130,30 @@ Deno.test("patches from git and a site revision reach the canary cluster first",
     deepStrictEqual(listChanged(), ["a", "b"]);
   });
 });
+
+Deno.test("a reverted upgrade reaches no further machine, until its version is committed again", async () => {
+  await using fixture = await startWithSpares(2);
+  const { site, world } = fixture;
+  fixture.losses.judgesDrains = false;
+  const [plane, worker] = [fixture.machine("spare-1"), fixture.machine("spare-2")];
+  const push = (talos: string): void => {
+    world.head = commitOf({
+      "a.yaml": `kind: Cluster\nname: a\ntalos: {version: v${talos}}\n` +
+        `kubernetes: {version: v${VERSIONS.kubernetes}}\n` +
+        `---\nkind: ControlPlane\nmachines: [${plane.id}]\n` +
+        `---\nkind: Workers\nmachines: [${worker.id}]\n`,
+    });
+  };
+  push(VERSIONS.talos);
+  await fixture.ctl(`${CREATE} --upgrades immediate --wait`);
+  push(NEXT.talos);
+  await fixture.ctl("source sync fleet");
+  await site.until("the control plane is upgraded", () => plane.version === NEXT.talos);
+  push(VERSIONS.talos);
+  match(await fixture.refused("source sync fleet"), /GitRiskNotAcknowledged/);
+  await site.keeps("the worker keeps its version", () => worker.version !== NEXT.talos, 600_000);
+  match(await fixture.ctl("explain a"), /is stopped, because git source fleet has a lower version/);
+  push(NEXT.talos);
+  await fixture.ctl("source sync fleet");
+  await site.until("the worker is upgraded", () => worker.version === NEXT.talos);
+});
