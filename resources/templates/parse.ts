@@ -263,3 +263,11 @@ export function parseTemplate(file: string, written: string): ParsedTemplate {
     throw faultError([{ file, line: Number(detailOf(error, "line") ?? 1), message }]);
   }
 }
+
+/** Whether a text, which need not be valid YAML, seems to be a template or to have resources. */
+export function looksLikeDefinition(text: string): boolean {
+  return looksLikeTemplate(text) ||
+    /\btype["']?[ \t]*:[ \t]*["']?\w{1,99}\.(?:omni\.sidero\.dev|batuta\.altlinux\.org)\b/i.test(
+      text,
+    );
+}

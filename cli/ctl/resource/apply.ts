@@ -6,14 +6,14 @@
  * @module
  */
 
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { isSameBytes } from "../../../lib/base/bytes.ts";
 import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
 import type { ResourceDraft, State } from "../../../lib/cosi/state/state.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { hasSettings, listDroppedSettings } from "../../../resources/cluster/dropped_settings.ts";
-import { isTemplate } from "../../../resources/templates/parse.ts";
+import { isTemplate, looksLikeDefinition } from "../../../resources/templates/parse.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { type DocumentDraft, readDocuments } from "../../../resources/text/document.ts";
 import { isStandardInput, readText } from "../../input_file.ts";
@@ -21,19 +21,26 @@ import { usageError } from "../../usage.ts";
 import { resolveDrafts } from "../machine/name.ts";
 import type { TemplateFile, TemplateOptions } from "../template/files.ts";
 import type { SyncRequest } from "../template/plan.ts";
+import { yamlFilesBelow } from "../yaml_files.ts";
 import { annotationsWithLock } from "./apply_lock.ts";
 import { warnOfDisabledBackups } from "./apply_warnings.ts";
 
 /** The options that name the files and the server. */
 export interface FileOptions extends ConnectOptions, TemplateOptions {}
 
-/** Expands a directory to its YAML files, including symbolic links. */
+/**
+ * Expands a directory to its YAML files, including symbolic links. Subdirectories often hold patches
+ * and manifests, so only their templates and resources count, as in a git source.
+ */
 export async function listFiles(path: string): Promise<readonly string[]> {
   if (isStandardInput(path)) return ["-"];
   if (!(await Deno.stat(path)).isDirectory) return [path];
   const names: string[] = [];
-  for await (const { name, isFile, isSymlink } of Deno.readDir(path)) {
+  for await (const { name, isFile, isSymlink, isDirectory } of Deno.readDir(path)) {
     const file = join(path, name);
+    if (isDirectory && !name.startsWith(".")) {
+      names.push(...yamlFilesBelow(file).filter((each) => looksLikeDefinition(readText(each))));
+    }
     // Editors create hidden, dangling symbolic links as lock files.
     if (!isFile && (!isSymlink || name.startsWith("."))) continue;
     if (/\.ya?ml$/i.test(name)) names.push(file);
@@ -45,15 +52,18 @@ export async function listFiles(path: string): Promise<readonly string[]> {
 }
 
 async function readFiles(paths: readonly string[]): Promise<readonly TemplateFile[]> {
-  const files: TemplateFile[] = [];
+  const files = new Map<string, TemplateFile>();
   for (const named of paths) {
     try {
-      for (const path of await listFiles(named)) files.push({ path, text: readText(path) });
+      // A directory may be named beside one of its subdirectories.
+      for (const path of await listFiles(named)) {
+        files.getOrInsertComputed(resolve(path), () => ({ path, text: readText(path) }));
+      }
     } catch (error) {
       throw usageOf(error, named);
     }
   }
-  return files;
+  return [...files.values()];
 }
 
 /** Reads resources and cluster templates. The files that a template names are not resources. */

@@ -2,13 +2,14 @@
 
 /** Reads cluster templates from disk, and confines the files that they name. @module */
 
-import { dirname, join, resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import { mayHideDefinition } from "../../../lib/lang/sops/detect.ts";
 import { type Fault, faultError, faultsOf } from "../../../resources/templates/faults.ts";
 import { loadTemplate, type RenderedTemplate } from "../../../resources/templates/load.ts";
 import { isTemplate } from "../../../resources/templates/parse.ts";
 import { isStandardInput, readText } from "../../input_file.ts";
+import { yamlFilesBelow } from "../yaml_files.ts";
 import { HOST, isBelow } from "../../platform.ts";
 import { decryptWithUserKeys } from "../../sops.ts";
 import { usageError } from "../../usage.ts";
@@ -53,15 +54,6 @@ function confine(path: string, base: string, allowedDir = "."): string {
   }
   if (Deno.statSync(real).isFile) return real;
   throw new CodedError("invalidArgument", `"${path}" is not a regular file`);
-}
-
-function* yamlFilesBelow(directory: string): Generator<string> {
-  const entries = [...Deno.readDirSync(directory)].sort((a, b) => a.name < b.name ? -1 : 1);
-  for (const { name, isDirectory } of entries) {
-    if (name.startsWith(".")) continue;
-    if (isDirectory) yield* yamlFilesBelow(join(directory, name));
-    else if (/\.ya?ml$/i.test(name)) yield join(directory, name);
-  }
 }
 
 function isUsableTemplate({ path, text }: TemplateFile): boolean {

@@ -30,13 +30,8 @@ import { readDocuments } from "../../../resources/text/document.ts";
 import { keyOf } from "../../../resources/templates/existing.ts";
 import { faultsOf } from "../../../resources/templates/faults.ts";
 import { loadTemplate, type RenderedTemplate } from "../../../resources/templates/load.ts";
-import { isTemplate } from "../../../resources/templates/parse.ts";
-import {
-  type FileSelection,
-  findDoubts,
-  looksLikeDefinition,
-  selectFiles,
-} from "./file_selection.ts";
+import { isTemplate, looksLikeDefinition } from "../../../resources/templates/parse.ts";
+import { type FileSelection, findDoubts, selectFiles } from "./file_selection.ts";
 import { describeManaged, type FileError, type Managed } from "./ownership.ts";
 
 /** A cluster with its template, or a single resource. */

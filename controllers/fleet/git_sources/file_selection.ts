@@ -14,7 +14,7 @@ import type { Checkout } from "../../../adapters/git/checkout.ts";
 import { mayHideDefinition } from "../../../lib/lang/sops/detect.ts";
 import { decodeLeniently } from "../../../lib/base/text_encoding.ts";
 import { keyOf } from "../../../resources/templates/existing.ts";
-import { looksLikeTemplate } from "../../../resources/templates/parse.ts";
+import { looksLikeDefinition } from "../../../resources/templates/parse.ts";
 import type { Managed } from "./ownership.ts";
 
 /** A directory or file, and patterns as in `.gitignore` that are relative to it. */
@@ -41,14 +41,6 @@ export function selectFiles(
   return checkout.list(path, exclude.length > 0 ? matcherOf(exclude) : undefined).filter((file) =>
     isYaml(file) && (include.length === 0 || file === path || isIncluded(file))
   );
-}
-
-/** Whether a text, which need not be valid YAML, seems to be a template or to have resources. */
-export function looksLikeDefinition(text: string): boolean {
-  return looksLikeTemplate(text) ||
-    /\btype["']?[ \t]*:[ \t]*["']?\w{1,99}\.(?:omni\.sidero\.dev|batuta\.altlinux\.org)\b/i.test(
-      text,
-    );
 }
 
 function namesIn(text: string): Set<string> {
