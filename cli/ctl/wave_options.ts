@@ -37,7 +37,10 @@ export function withWaveOptions<Args extends unknown[], Options extends OptionVa
   command: Command<Args, Options>,
 ) {
   return command
-    .option("--canary <cluster>", "cluster to change first (default: one of the first wave)")
+    .option(
+      "--canary <cluster>",
+      "cluster to change first (default: the smallest of the first wave)",
+    )
     .addOption(wavesOption())
     .option("--soak <duration>", "time between two waves (default: 10m)")
     .option("--concurrency <count>", "clusters that are changed at once (default: 1)")

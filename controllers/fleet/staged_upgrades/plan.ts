@@ -37,6 +37,8 @@ export interface Selected {
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly seen: Observation;
+  /** The number of its machines. */
+  readonly size?: number | undefined;
   /** What a staged change writes there, unless a git source does that. */
   readonly write?: Write | undefined;
 }
@@ -203,9 +205,10 @@ export function planStagedUpgrade(
   const entries = new Map(selected.map((each) => [each.name, planCluster(each, findPath)]));
   const waves = assignWaves(
     settings,
-    selected.map(({ name, labels, seen, write }) => ({
+    selected.map(({ name, labels, size, seen, write }) => ({
       name,
       labels,
+      size,
       needsUpgrade: entries.get(name)?.state === State.PENDING,
       isAvailable: entries.get(name)?.state === State.PENDING && !entries.get(name)?.isBlocked,
       isUnaffected: write?.machines === 0,

@@ -9,7 +9,7 @@ import { sh } from "../../../lib/base/shell.ts";
 import { compareNames } from "../../../lib/base/words.ts";
 import { labelsMatch } from "../../../lib/cosi/state/label_query.ts";
 import { parseSelector } from "../../../lib/cosi/state/label_selector.ts";
-import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import {
   type StagedUpgradeConfigSpec,
   type StagedUpgradeSettings,
@@ -17,6 +17,7 @@ import {
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import type { Role } from "../../../resources/auth/roles.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import {
   MAX_CLUSTERS,
   settingsOf,
@@ -74,6 +75,7 @@ export function selectClusters(
       return {
         name,
         labels: all.get(name) ?? {},
+        size: peekResource(state, ClusterStatus, name)?.spec.machines?.total,
         seen: change ? withChange(seen, name, { state, upgrade: id, change, writes }) : seen,
         write: writes.get(name)?.write,
       };

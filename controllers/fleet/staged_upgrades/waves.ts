@@ -12,6 +12,8 @@ export interface Candidate {
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly needsUpgrade: boolean;
+  /** The number of its machines. */
+  readonly size?: number | undefined;
   /** Its upgrade could start now. */
   readonly isAvailable: boolean;
   /** A staged change would change none of its machines, so it can prove nothing. */
@@ -84,8 +86,11 @@ export function assignWaves(
   const all = divide(waves, selected).map(({ members }) => members);
   const earliest = all.map((members) => members.filter(({ isUnaffected }) => !isUnaffected))
     .find(({ length }) => length > 0) ?? all[0] ?? [];
+  // A cluster without machines would test nothing.
+  const sizeOf = ({ size }: Candidate): number => size || Number.MAX_SAFE_INTEGER;
+  const bySize = earliest.toSorted((a, b) => sizeOf(a) - sizeOf(b));
   const first = canary === ""
-    ? earliest.find(({ isAvailable }) => isAvailable) ?? earliest[0]
+    ? bySize.find(({ isAvailable }) => isAvailable) ?? bySize[0]
     : selected.find(({ name, needsUpgrade }) => name === canary && needsUpgrade);
   if (first?.isUnaffected && earliest.some(({ isUnaffected }) => !isUnaffected)) {
     throw invalid(

@@ -26,6 +26,12 @@ Deno.test("the canary is an available cluster of the first wave, unless it is na
   strictEqual(wavesOf("env=staging", "d"), "d hij bcefg");
 });
 
+Deno.test("the canary is the smallest available cluster that has machines", () => {
+  const sizes: Record<string, number> = { a: 1, b: 9, c: 0, e: 3, h: 2 };
+  const sized = CLUSTERS.map((each) => ({ ...each, size: sizes[each.name] ?? 5 }));
+  strictEqual(assignWaves({ waves: [], canary: "" }, sized)[0]?.members[0]?.name, "e");
+});
+
 Deno.test("percentages are cumulative and include the canary", () => {
   strictEqual(wavesOf("30%,60%,100%"), "b cd efg hij");
   strictEqual(wavesOf("1%,env=staging,50%"), "b hij c defg");
