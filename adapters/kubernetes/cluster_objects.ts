@@ -47,6 +47,8 @@ export interface ListedController {
   readonly minReadyMs: number;
   /** Its update starts no additional pod. */
   readonly isWithoutSurge: boolean;
+  /** It creates no pod while one with a lower ordinal is not ready. */
+  readonly isOrdered: boolean;
   /** Its next pod. */
   readonly template: PlacementPod | undefined;
 }
@@ -122,13 +124,16 @@ function controllersOf(group: string, kind: string): Collection<ListedController
     isCached: true,
     read: (object) => {
       const { namespace, name } = asTree(object.metadata);
-      const { replicas = 1, minReadySeconds = 0, strategy } = asTree(object.spec);
+      const { replicas = 1, minReadySeconds = 0, strategy, podManagementPolicy } = asTree(
+        object.spec,
+      );
       const maxSurge = parseInt(String(valueAt(strategy, "rollingUpdate", "maxSurge")));
       return {
         workload: workloadOf({ kind, name }, asText(namespace), readLabels(object)),
         replicas: Number(replicas),
         minReadyMs: 1_000 * Number(minReadySeconds),
         isWithoutSurge: valueAt(strategy, "type") === "Recreate" || maxSurge === 0,
+        isOrdered: kind === "StatefulSet" && podManagementPolicy !== "Parallel",
         template: kind === "ReplicaSet" ? undefined : readPodTemplate(kind, object),
       };
     },

@@ -10,13 +10,13 @@ import { findScaleError, isCrashLooping, startLimitMs } from "./tracking.ts";
 /**
  * The only ready replica, if the others of its template are missing, starting or failing: its own
  * replacement would fare no better. A standby, a pod of another release and one without room say
- * nothing about that.
+ * nothing about that, unless an ordered StatefulSet would wait for that pod.
  */
 export function findLastOfDegraded(
   { record, pods }: Workload,
   context: Pick<RolloutContext, "cluster" | "nowMs">,
 ): Replica | undefined {
-  const { cluster: { nodes }, nowMs } = context;
+  const { cluster: { nodes, desired }, nowMs } = context;
   const [last, second] = pods.filter((pod) => pod.isReady && !isCrashLooping(pod, context));
   const wantsOne = record.wanted < 2 && !findScaleError(record, context);
   if (record.isReplicated || wantsOne || nodes.length < 2) return undefined;
@@ -28,6 +28,13 @@ export function findLastOfDegraded(
   ): boolean =>
     reason === "" && nodes.some(({ name, isReady }) => name === node && isReady) &&
     Math.abs(nowMs - Math.max(createdMs, readyChangedMs, runningSinceMs)) >= startLimitMs(record);
-  const fails = (pod: Replica): boolean => pod.revision === last.revision && !pod.isUnschedulable;
+  const fails = (pod: Replica): boolean =>
+    pod.revision === last.revision && !pod.isUnschedulable ||
+    desired.get(record.name)?.isOrdered === true && ordinalOf(pod) < ordinalOf(last);
   return others.length === 0 || (others.some(fails) && !others.some(isStandby)) ? last : undefined;
+}
+
+/** A StatefulSet names its pods by their ordinals. */
+function ordinalOf({ name }: Replica): number {
+  return Number(name.slice(name.lastIndexOf("-") + 1));
 }

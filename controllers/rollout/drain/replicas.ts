@@ -5,6 +5,7 @@
 import {
   BUDGETS,
   DEPLOYMENTS,
+  type ListedController,
   type ListedVolume,
   type PlacementObjects,
   readPlacementObjects,
@@ -27,7 +28,7 @@ export type Replica = ListedPod & {
 };
 
 /** What the controller of a workload asks for. */
-type Desired = Readonly<Record<"replicas" | "minReadyMs", number>>;
+type Desired = Pick<ListedController, "replicas" | "minReadyMs" | "isOrdered">;
 
 /** A cluster at one moment. */
 export interface ClusterPods extends PlacementObjects {

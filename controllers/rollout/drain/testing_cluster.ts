@@ -23,6 +23,8 @@ export interface App {
   /** In place of a Deployment or a StatefulSet. Only `scalable` has a scale subresource. */
   readonly owner?: "replicaSet" | "scalable" | "operator" | undefined;
   readonly hasInitContainer?: boolean;
+  /** Its StatefulSet has the policy `OrderedReady` instead of `Parallel`. */
+  readonly isOrdered?: boolean;
   /** How long an evicted pod takes to end, which is also its grace period. */
   readonly terminationMs?: number;
   /** How long a new pod has a scheduling gate. */
@@ -150,9 +152,13 @@ export class TestCluster {
         }));
       default:
         return this.apps.filter((app) => path.endsWith(`/${kindOf(app).toLowerCase()}s`))
-          .map(({ name, nodes, minReadySeconds }) => ({
+          .map(({ name, nodes, minReadySeconds, isOrdered }) => ({
             metadata: { namespace: "shop", name },
-            spec: { replicas: nodes.length, minReadySeconds },
+            spec: {
+              replicas: nodes.length,
+              minReadySeconds,
+              podManagementPolicy: isOrdered ? "OrderedReady" : "Parallel",
+            },
           }));
     }
   }
@@ -213,6 +219,7 @@ export class TestCluster {
     const present = hasVolume(app) ? this.pods.filter((pod) => pod.app === app) : this.#podsOf(app);
     for (const ordinal of app.fault === "quota" ? [] : app.nodes.keys()) {
       if (!present.some((pod) => pod.ordinal === ordinal)) this.#create(app, ordinal, this.nowMs);
+      if (app.isOrdered && !present.some((pod) => pod.ordinal === ordinal && pod.isReady)) break;
     }
   }
 
@@ -358,7 +365,7 @@ function podObject(pod: TestPod, nowMs: number): Tree {
   return {
     metadata: {
       namespace: "shop",
-      name: uid,
+      name: app.isOrdered ? `${app.name}-${pod.ordinal}` : uid,
       uid,
       labels: { app: app.name, "pod-template-hash": pod.isNewRelease ? "2" : "1" },
       ownerReferences: [{ ...ownerOf(pod), uid: app.name, controller: true }],

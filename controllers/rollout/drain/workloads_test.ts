@@ -182,6 +182,16 @@ Deno.test("the node of a failing replica reboots, and that of the last one does 
   deepStrictEqual(rollout.cluster.nodes.map(({ changedMs }) => !!changedMs), [true, false, false]);
 });
 
+Deno.test("a StatefulSet member stays if an earlier one is Pending, because it would not come back", async () => {
+  const outcomeWith = (nodes: string, isOrdered: boolean): Promise<string> =>
+    outcomeOf(start("reboot", web(nodes, { kind: "localVolume", isOrdered })));
+  // There is no node x.
+  strictEqual(await outcomeWith("xb", true), "open ReplicaNotReady 1");
+  match(await outcomeWith("xb", false), /^done/);
+  match(await outcomeWith("bx", true), /^done/);
+  match(await outcomeWith("abc", true), /^done/);
+});
+
 Deno.test("a replica whose container has just started is no standby yet", async () => {
   const cluster = new TestCluster(["a", "b"], 8, [web("ab", { kind: "leaderOnly" })], () => 0);
   const isKept = async (runsForMs: number): Promise<boolean> => {
