@@ -38,7 +38,7 @@ import {
   isRunning,
   type LabStatus,
 } from "./status.ts";
-import { findResources } from "../../lib/cosi/typed.ts";
+import { findResource, findResources } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { describeStandalone, startLabStandalone } from "./standalone.ts";
 import { watchLab } from "./watch.ts";
@@ -216,7 +216,8 @@ async function startLab(
     const kept = persistDisks(place.directory, fleet);
     cleanup.defer(() => kept.stop());
   }
-  if (options.cluster) {
+  // A kept cluster has the user's changes.
+  if (options.cluster && await findResource(state, Cluster, CLUSTER) === undefined) {
     const text = example.replace(DEFAULT_TALOS, talos).replace(
       KUBERNETES_VERSIONS[0],
       (version: string) => real?.site?.versions[0] ?? version,

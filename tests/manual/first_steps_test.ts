@@ -88,7 +88,9 @@ Deno.test(
     {
       await using server = start(lab);
       await server.sees(RUNNING);
-      await run(`batuta ctl kubeconfig lab --endpoint ${await server.sees(/of the lab: (\S+),/)}`);
+      const endpoint = await server.sees(/of the lab: (\S+),/);
+      await run(`batuta ctl kubeconfig lab --endpoint ${endpoint}`);
+      await run(`batuta ctl cluster label lab owner=ann --endpoint ${endpoint}`);
       match(await run("kubectl get nodes"), NODE);
       match(await run("kubectl get pods -A"), /kube-system +coredns\S+ +1\/1 +Running/);
       await run(`kubectl cordon ${(await run("kubectl get nodes -o name")).trim()}`);
@@ -102,5 +104,7 @@ Deno.test(
       "it answers",
       async () => /anonymous/.test((await start(`kubectl auth whoami --server ${url}`).ended).text),
     );
+    const endpoint = await again.sees(/of the lab: (\S+),/);
+    match(await run(`batuta ctl get clusters lab -o yaml --endpoint ${endpoint}`), /owner: ann/);
   },
 );
