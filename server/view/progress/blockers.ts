@@ -59,6 +59,9 @@ import {
 } from "../../../resources/rotation/rotation.ts";
 import { MachineExtensions, SchematicConfiguration } from "../../../resources/talos/extensions.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
+import { cordonOf } from "../../../controllers/rollout/scheduling/leftover_cordons.ts";
+import { MachineDisruptionSpec_Step as Step } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { progressOf } from "./upgrades.ts";
 import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
 import { isPlannedAbsence, staysInCluster } from "../../../resources/cluster/member_state.ts";
@@ -114,6 +117,7 @@ export function listBlockers(
     ofConfigs,
     ofUpgrades,
     ofGates,
+    ofCordons,
     ofManifests,
     ofRotation,
     ofReadiness,
@@ -203,6 +207,18 @@ function ofGates(facts: Facts): RolloutBlocker[] {
       const wait = waitOf(facts, ClusterMachineConfigStatus, id);
       return ofMachine(Kind.HEALTH_GATE, id, wait, "it has not passed the health gate yet");
     });
+}
+
+/** A change is complete only when its node takes pods again. */
+function ofCordons(facts: Facts): RolloutBlocker[] {
+  return [...facts.view(MachineDisruption)].flatMap(([id, { spec }]) => {
+    if (spec.step !== Step.UNCORDON || cordonOf(spec) === undefined) return [];
+    const cause = waitOf(facts, MachineDisruption, id)?.reason;
+    const message = `${id}: its node is still cordoned${
+      cause ? `: ${redactParameters(cause)}` : ""
+    }`;
+    return blocker(Kind.HEALTH_GATE, id, message);
+  });
 }
 
 function ofManifests(facts: Facts): RolloutBlocker[] {

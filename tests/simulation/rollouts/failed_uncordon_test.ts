@@ -61,3 +61,14 @@ Deno.test("a Talos upgrade stops at the first control plane that stays cordoned"
     20 * MINUTE_MS,
   );
 });
+
+Deno.test("an upgrade does not succeed while its last node stays cordoned", async () => {
+  await using fixture = await startFixture({ controlPlanes: 1, workers: 0, spares: 0 });
+  fixture.losses.judgesDrains = false;
+  const allowUncordons = await refuseUncordons(fixture);
+  fixture.commandTimeoutMinutes = 10;
+  const upgrade = `cluster upgrade one --talos ${NEXT.talos}`;
+  match(await fixture.refused(`${upgrade} --timeout 8m`), /uncordoning the node[^]*did not finish/);
+  allowUncordons();
+  await fixture.ctl(upgrade);
+});
