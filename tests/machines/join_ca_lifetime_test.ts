@@ -117,7 +117,7 @@ async function dropJoinCa(site: Site, machine: EmulatedMachine): Promise<void> {
   machine.reboot();
   await within(DEADLINE_MS, "the machine has rebooted", async () => {
     const status = await site.statusOf(machine);
-    return /siderolink\.api=(?!.*talos\.config)/.test(status?.kernelCmdline ?? "") &&
+    return /^(?!.*talos\.config).*siderolink\.api=/.test(status?.kernelCmdline ?? "") &&
       machine.view().isReady;
   });
 }
