@@ -216,16 +216,7 @@ async function startLab(
     const kept = persistDisks(place.directory, fleet);
     cleanup.defer(() => kept.stop());
   }
-  // A kept cluster has the user's changes.
-  if (options.cluster && await findResource(state, Cluster, CLUSTER) === undefined) {
-    const text = example.replace(DEFAULT_TALOS, talos).replace(
-      KUBERNETES_VERSIONS[0],
-      (version: string) => real?.site?.versions[0] ?? version,
-    );
-    for (const draft of readDocuments(text, "docs/examples/cluster.yaml")) {
-      await applyDraft(state, draft);
-    }
-  }
+  if (options.cluster) await createExample(state, talos, real?.site?.versions[0]);
   return {
     state,
     endpoint,
@@ -236,6 +227,19 @@ async function startLab(
     listNodes: (signal) => server.listNodes(CLUSTER, signal),
     failed: server.failed,
   };
+}
+
+/** Creates the example cluster, unless a kept state has it, with the user's changes. */
+async function createExample(
+  state: State,
+  talos: string,
+  kubernetes: string = KUBERNETES_VERSIONS[0],
+): Promise<void> {
+  if (await findResource(state, Cluster, CLUSTER) !== undefined) return;
+  const text = example.replace(DEFAULT_TALOS, talos).replace(KUBERNETES_VERSIONS[0], kubernetes);
+  for (const draft of readDocuments(text, "docs/examples/cluster.yaml")) {
+    await applyDraft(state, draft);
+  }
 }
 
 /** The Talos version in a kept state. Machines cannot join a cluster that is older than they are. */

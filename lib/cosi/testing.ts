@@ -37,8 +37,7 @@ export function fakeResource<T extends ResourceType>(
   };
 }
 
-export interface HarnessOptions
-  extends Omit<RuntimeOptions, "state" | "controllers" | "logger"> {
+export interface HarnessOptions extends Omit<RuntimeOptions, "state" | "controllers" | "logger"> {
   /** Wraps the state that the controllers use, to inject faults. */
   readonly wrap?: (state: State) => State;
   readonly logger?: Logger;

@@ -29,6 +29,7 @@ import type { StagedStopSpec_Change } from "../../proto/gen/batuta/staged_upgrad
 import { ANNOTATION_CLUSTER_LOCKED, ANNOTATION_MACHINE_LOCKED } from "../labels.ts";
 import { type HeldChange, isStagedChange, patchesOf } from "./held_change.ts";
 import { detailsOf, endMsOf, printTime } from "./pause.ts";
+import { findRestoreReason } from "./restore_hold.ts";
 import { firstOpenMs } from "./schedule.ts";
 import { findLockNote } from "./skips.ts";
 
@@ -148,7 +149,7 @@ export interface HoldState {
   readonly joinFault?: Reason | undefined;
   /** A jump of the server's clock that is not confirmed. It ends no pause and opens no window. */
   readonly clockJumpMs?: number;
-  /** The versions that a git source no longer wants, while its way back is held. */
+  /** The versions that a git source no longer wants, while the downgrade is held. */
   readonly revert?: {
     readonly source: string;
     readonly talos: string;
@@ -387,30 +388,4 @@ function evaluateWindows({ maintenance }: HoldState, { action, nowMs }: Query): 
     untilMs,
     retryAfterMs: Math.min(untilMs - nowMs, LONGEST_RETRY_MS),
   };
-}
-
-/**
- * After a state restore, blocks even a change that has started: until the machine has been read, and
- * until the pause of the restore has ended. That pause has no end time and no exceptions.
- */
-function findRestoreReason(
-  check: RestoreCheckSpec | undefined,
-  maintenance: ClusterMaintenanceSpec | undefined,
-  machine: string,
-): Reason | undefined {
-  if (check === undefined) return undefined;
-  if (check.pending.includes(machine)) return RolloutReason.WaitingForRestoreCheck();
-  // The quorum and the workers' routes cannot be judged without that control plane.
-  if (check.hasUnlistedEtcdMember) {
-    return BackupReason.MembersNotReadopted(check.cluster, check.unlisted);
-  }
-  if (check.isResumed) {
-    const isEtcdMissing = check.etcdMembers?.isListed === false;
-    return isEtcdMissing ? BackupReason.EtcdNotFoundAfterRestore(check.cluster) : undefined;
-  }
-  const { pause } = maintenance ?? {};
-  if (pause === undefined || pause.until !== undefined || pause.except.includes(machine)) {
-    return undefined;
-  }
-  return RolloutReason.ClusterPaused(...detailsOf(pause));
 }

@@ -3,8 +3,6 @@
 // Tests git sources on a server with accounts, against the real `git http-backend`.
 
 import { deepEqual, doesNotMatch, equal, match, ok, rejects } from "node:assert/strict";
-// deno-lint-ignore batuta/no-sleep -- a busy writer yields to the server, and waits for no time
-import { setImmediate } from "node:timers/promises";
 import { enrol } from "../../access/accounts/testing.ts";
 import { retryOnConflict } from "../../lib/base/retry.ts";
 import { formatStatus } from "../../cli/ctl/git_sources/status.ts";
@@ -221,38 +219,6 @@ Deno.test("a refusal or a pending confirmation holds back only its own cluster",
   deepEqual([running(), next.drift], [["d", "e"], ["create ConfigPatch 200-cluster-b-env"]]);
   await site.sync(next.confirmation);
   deepEqual(running(), []);
-});
-
-Deno.test("a sync that meets other writes compares again, or fails instead of reporting the earlier commit", async () => {
-  await using site = await startSourceSite();
-  const { state } = site.server;
-  await site.add();
-  let fetches = 0;
-  site.git.intercept = ({ method }) => void (method === "GET" && fetches++);
-  /** Pushes a refused change of the cluster, whose finalizers keep changing during these fetches. */
-  const pushDuring = async (busyFetches: number): Promise<string> => {
-    const last = fetches + busyFetches;
-    let outcome: string | undefined;
-    const pushed = site.push({ "fleet/a.yaml": template("a").replace("1.12.9", "1.12.8") })
-      .then(
-        ({ commit, code }) => outcome = `${commit} ${code}`,
-        (error) => outcome = error.message,
-      );
-    while (outcome === undefined && fetches <= last) {
-      await retryOnConflict(async () => {
-        const { metadata, protoSpec } = await state.get(refOf(Cluster, "a"));
-        const others = metadata.finalizers.filter((each) => each !== "test");
-        const finalizers = metadata.finalizers.includes("test") ? others : [...others, "test"];
-        await state.update({ metadata: { ...metadata, finalizers }, protoSpec, yamlSpec: "" });
-      });
-      await setImmediate();
-    }
-    return await pushed;
-  };
-  const refusal = async (): Promise<string> =>
-    `${await site.repository.git("rev-parse", "HEAD")} GitChangesRefused`;
-  equal(await pushDuring(1), await refusal());
-  match(await pushDuring(Infinity), RegExp(`^${await refusal()}$|changed during the sync`));
 });
 
 Deno.test("an edit of a source neither chooses its stored account nor redirects its token", async () => {

@@ -4,7 +4,8 @@ import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { type Collection, reducePage } from "../../../adapters/kubernetes/collections.ts";
 import { type Tree, valueAt } from "../../../adapters/kubernetes/objects.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
-import { type App, TestCluster } from "./testing_cluster.ts";
+import { TestCluster } from "./testing_cluster.ts";
+import type { App } from "./testing_objects.ts";
 import { TestRollout } from "./testing_rollout.ts";
 
 /** They make the cluster large enough for a cache. */

@@ -3,7 +3,8 @@
 // The drain rule, while something else happens to the server or to a workload.
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { type App, TestCluster } from "./testing_cluster.ts";
+import { TestCluster } from "./testing_cluster.ts";
+import type { App } from "./testing_objects.ts";
 import { TestRollout } from "./testing_rollout.ts";
 
 function reboot(app: App): TestRollout {

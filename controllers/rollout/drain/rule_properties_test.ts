@@ -5,7 +5,8 @@
 import { deepStrictEqual, ok } from "node:assert/strict";
 import { seededRandom } from "../../../lib/base/testing_random.ts";
 import { seeds } from "../../../lib/base/testing_seed.ts";
-import { type App, TestCluster } from "./testing_cluster.ts";
+import { TestCluster } from "./testing_cluster.ts";
+import type { App } from "./testing_objects.ts";
 import { type TestOperation, TestRollout } from "./testing_rollout.ts";
 
 const FIXED_SEEDS = [

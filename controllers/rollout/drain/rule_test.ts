@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { type App, TestCluster } from "./testing_cluster.ts";
+import { TestCluster } from "./testing_cluster.ts";
+import type { App } from "./testing_objects.ts";
 import { type TestOperation, TestRollout } from "./testing_rollout.ts";
 
 /** Each letter is a node. They change in this order, and the scheduler takes the first that fits. */

@@ -50,7 +50,9 @@ export async function withScales(
     });
     // A controller that is not found counts as deleted only once its pods are gone too.
     const replicas = scale === "deleted" && countPods(name) === 0 ? 0 : scale;
-    if (typeof replicas === "number") desired.set(name, { replicas, minReadyMs: 0 });
+    if (typeof replicas === "number") {
+      desired.set(name, { replicas, minReadyMs: 0, isOrdered: false });
+    }
   }));
   return { ...cluster, desired, scaleErrors };
 }

@@ -12,7 +12,8 @@ import { type DrainPlan, planDrains } from "./cluster_plan.ts";
 import { gatherConfirmed, type PodSource } from "./confirmation.ts";
 import { findReplicaWait, needsUncordon } from "./decision.ts";
 import type { DrainFacts, DrainRequest, RolloutNodes } from "./facts.ts";
-import type { TestCluster, TestNode } from "./testing_cluster.ts";
+import type { TestCluster } from "./testing_cluster.ts";
+import type { TestNode } from "./testing_objects.ts";
 
 /** A Kubernetes upgrade differs from a patch only in that it has no canary. */
 export type TestOperation = "patch" | "kubernetes" | "reboot" | "removal";

@@ -8,7 +8,8 @@ import { CodedError } from "../../../lib/base/errors.ts";
 import { takeBaseline } from "./baseline.ts";
 import { findLastOfDegraded } from "./degraded.ts";
 import { readClusterPods } from "./replicas.ts";
-import { type App, TestCluster } from "./testing_cluster.ts";
+import { TestCluster } from "./testing_cluster.ts";
+import type { App } from "./testing_objects.ts";
 import { type TestOperation, TestRollout } from "./testing_rollout.ts";
 
 function web(nodes: string, fields: Partial<App> = {}): App {

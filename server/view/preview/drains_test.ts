@@ -2,7 +2,8 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import { type ClusterPods, readClusterPods } from "../../../controllers/rollout/drain/replicas.ts";
-import { type App, TestCluster } from "../../../controllers/rollout/drain/testing_cluster.ts";
+import { TestCluster } from "../../../controllers/rollout/drain/testing_cluster.ts";
+import type { App } from "../../../controllers/rollout/drain/testing_objects.ts";
 import { describeDrains, describeNode } from "./drains.ts";
 
 const APPS: App[] = [

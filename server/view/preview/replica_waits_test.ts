@@ -2,7 +2,8 @@
 
 import { ok, strictEqual } from "node:assert/strict";
 import { readClusterPods } from "../../../controllers/rollout/drain/replicas.ts";
-import { type App, TestCluster } from "../../../controllers/rollout/drain/testing_cluster.ts";
+import { TestCluster } from "../../../controllers/rollout/drain/testing_cluster.ts";
+import type { App } from "../../../controllers/rollout/drain/testing_objects.ts";
 import { TestRollout } from "../../../controllers/rollout/drain/testing_rollout.ts";
 import { estimateReplicaWaitMs } from "./replica_waits.ts";
 

@@ -59,7 +59,6 @@ import {
 } from "../../../resources/rotation/rotation.ts";
 import { MachineExtensions, SchematicConfiguration } from "../../../resources/talos/extensions.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
-import { cordonOf } from "../../../controllers/rollout/scheduling/leftover_cordons.ts";
 import { MachineDisruptionSpec_Step as Step } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { progressOf } from "./upgrades.ts";
@@ -212,7 +211,7 @@ function ofGates(facts: Facts): RolloutBlocker[] {
 /** A change is complete only when its node takes pods again. */
 function ofCordons(facts: Facts): RolloutBlocker[] {
   return [...facts.view(MachineDisruption)].flatMap(([id, { spec }]) => {
-    if (spec.step !== Step.UNCORDON || cordonOf(spec) === undefined) return [];
+    if (spec.step !== Step.UNCORDON || !spec.cordoned || spec.isUncordonedEarly) return [];
     const cause = waitOf(facts, MachineDisruption, id)?.reason;
     const message = `${id}: its node is still cordoned${
       cause ? `: ${redactParameters(cause)}` : ""
