@@ -8,7 +8,11 @@
 
 import { existsSync } from "node:fs";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
-import { readRestoreNotes, restoreMarkerOf } from "../../lib/cosi/store/restore_marker.ts";
+import {
+  hasLostWrites,
+  readRestoreNotes,
+  restoreMarkerOf,
+} from "../../lib/cosi/store/restore_marker.ts";
 import {
   beginRestoreChecks,
   hasOlderRestoreCheck,
@@ -52,7 +56,7 @@ export async function checkRestoredState(
       reason:
         "each cluster is paused until the server has checked its machines against the restored state",
     });
-    if (isRestored && !isMarked) {
+    if (isRestored && !isMarked || file && hasLostWrites(file.path)) {
       log.warn("revocations after the backup are unknown", {
         reason: "revoke again the machines, join tokens, keys and accounts that were revoked " +
           "or deleted after the backup",

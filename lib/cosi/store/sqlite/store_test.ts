@@ -8,6 +8,7 @@ import { changed, draft, KIND, ref, specText } from "../../state/conformance.ts"
 import { openState, type StateCore } from "../../state/core.ts";
 import type { StateEvent } from "../../state/state.ts";
 import type { StateKeys } from "../codec.ts";
+import { hasLostWrites } from "../restore_marker.ts";
 import { openSqliteStore } from "./store.ts";
 
 const KEYS = { current: new Uint8Array(32).fill(1) };
@@ -274,7 +275,7 @@ Deno.test("a log that was cut short marks the state as restored, and a whole or 
       for (const suffix of ["", "-wal"]) await Deno.copyFile(path + suffix, copy + suffix);
       if (logBytes !== undefined) await Deno.truncate(`${copy}-wal`, logBytes);
       await (await open(copy)).close();
-      return existsSync(`${copy}.restored`);
+      return hasLostWrites(copy);
     };
     await state.create(draft("a", "spec"));
     const marks = [

@@ -12,7 +12,7 @@ import { WORKER_READY } from "../../../base/worker.ts";
 import { fieldSize, writeBytesField } from "../../state/proto_bytes.ts";
 import { createCodec, type StateKeys } from "../codec.ts";
 import { openNativeGcm } from "../gcm.ts";
-import { markAsRestored } from "../restore_marker.ts";
+import { markLostWrites } from "../restore_marker.ts";
 import { type KindRow, SqliteFile } from "./file.ts";
 import { readBatch, serveMailbox } from "./mailbox.ts";
 
@@ -82,7 +82,7 @@ function handle(request: SqliteRequest): FileHead | PackedResources | undefined 
       file = new SqliteFile(
         request.path,
         createCodec(request.keys, request.keys && openNativeGcm()),
-        () => markAsRestored(request.path),
+        () => markLostWrites(request.path),
       );
       memory = request.memory;
       file.checkCounts();
