@@ -212,6 +212,7 @@ function ofGates(facts: Facts): RolloutBlocker[] {
 function ofCordons(facts: Facts): RolloutBlocker[] {
   return [...facts.view(MachineDisruption)].flatMap(([id, { spec }]) => {
     if (spec.step !== Step.UNCORDON || !spec.cordoned || spec.isUncordonedEarly) return [];
+    if (machineLockOf(facts.view(MachineSetNode).get(id)?.metadata) !== undefined) return [];
     const cause = waitOf(facts, MachineDisruption, id)?.reason;
     const message = `${id}: its node is still cordoned${
       cause ? `: ${redactParameters(cause)}` : ""
