@@ -19,7 +19,7 @@ export const CONFIRM_MS = 3_600_000;
 /** A change of the system time up to this size is a normal correction, not a jump. */
 const TOLERANCE_MS = 30_000;
 
-/** The stored time is up to an hour old, so a start within this time after it is no jump. */
+/** A start within this time after the stored one is a restart, and no jump. */
 const QUICK_RESTART_MS = CONFIRM_MS + 600_000;
 
 /** The confirmed time of a server that has none stored: a date before the first release. */

@@ -12,6 +12,8 @@ import type { Context } from "./context.ts";
 
 const ID = "clock";
 const ROUND_MS = 5_000;
+/** The next start counts the age of the checkpoint as time in which the server was off. */
+const UPDATE_MS = 300_000;
 
 /** Gives the clock the last confirmed time. Must precede everything that deletes by age. */
 export function resumeClock({ clock }: Pick<Context, "clock">, state: StateCore): void {
@@ -19,7 +21,7 @@ export function resumeClock({ clock }: Pick<Context, "clock">, state: StateCore)
   if (stored !== undefined) clock.resumeFrom(instantMs(stored));
 }
 
-/** Loads the checkpoint at once, and updates it hourly until the server stops. */
+/** Loads the checkpoint at once, and updates it until the server stops. */
 export async function keepClockCheckpoint(
   { clock, signal }: Pick<Context, "clock" | "signal">,
   state: StateCore,
@@ -28,7 +30,9 @@ export async function keepClockCheckpoint(
   let writtenMs = clock.confirmedMs();
   while (!signal.aborted) {
     const confirmedMs = clock.confirmedMs();
-    if (Math.abs(confirmedMs - writtenMs) >= CONFIRM_MS) {
+    // A new server has no time to store until its clock is confirmed.
+    const intervalMs = peekResource(state, ClockCheckpoint, ID) ? UPDATE_MS : CONFIRM_MS;
+    if (Math.abs(confirmedMs - writtenMs) >= intervalMs) {
       const spec = { time: timestampFromMs(confirmedMs) };
       // The store's health reports a failure, and the next round tries again.
       await putResource(state, ClockCheckpoint, { id: ID, spec })

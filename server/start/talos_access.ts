@@ -47,7 +47,8 @@ export function openTalosAccess(
     connections,
     onShutdown: (id) => keepOff(state, id),
   });
-  const parts = { ...others, state, authorizer, proxy, connections, clock: systemClock };
+  const clock = { ...systemClock, jumpMs: context.clock.jumpMs };
+  const parts = { ...others, state, authorizer, proxy, connections, clock };
   return {
     operations: createOperationService({
       ...parts,

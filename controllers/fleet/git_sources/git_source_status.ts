@@ -7,6 +7,7 @@ import { type Clock, withoutJumpMs } from "../../../lib/base/clock.ts";
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
+  CLOCK_JUMP,
   derived,
   every,
   type FactsOf,
@@ -76,7 +77,7 @@ export interface GitSourcePorts {
 
 type Source = DryRun["source"];
 type Credential = DryRun["secrets"][number];
-type Observation = Omit<SyncFacts, "before" | "nowMs">;
+type Observation = Omit<SyncFacts, "before" | "nowMs" | "clockJumpMs">;
 /** The last fetched commit of each source, and the settings with which it was read. */
 type Revisions = Map<string, Revision & { readonly settings: unknown }>;
 
@@ -281,7 +282,7 @@ export function gitSourceStatusController(ports: GitSourcePorts): Controller {
   return defineController({
     name: GIT_SOURCE_CONTROLLER,
     primary: GitSource,
-    inputs: { ...INPUTS, nowMs: outside(() => clock.nowMs()) },
+    inputs: { ...INPUTS, clockJumpMs: CLOCK_JUMP, nowMs: outside(() => clock.nowMs()) },
     output: GitSourceStatus,
     // An unreachable git server delays no other source, and a write may wait for a wipe.
     concurrency: 100,

@@ -11,6 +11,7 @@
  */
 
 import { create } from "@bufbuild/protobuf";
+import { withoutJumpMs } from "../../../lib/base/clock.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import type { Write } from "../../../lib/cosi/plan.ts";
 import type {
@@ -37,6 +38,7 @@ import { endMsOf } from "../../../resources/maintenance/pause.ts";
 export interface SyncFacts extends Revision {
   readonly before: GitSourceStatusSpec;
   readonly nowMs: number;
+  readonly clockJumpMs?: number;
   readonly hasRestoreCheck?: boolean;
   readonly review?: Review;
   readonly upgrade?: UpgradePlan;
@@ -173,7 +175,8 @@ export function planSourceSync(
   const { appliedCommit, appliedMs, inventory, drift, driftDiffs, driftMs } = before;
   const { stagedUpgrade, stagedClusters } = facts.upgrade?.delegation ?? before;
   const patches = [...facts.patches ?? before.patches];
-  const pause = findSourcePause(spec, facts.nowMs);
+  const timeMs = withoutJumpMs(facts.nowMs, facts.clockJumpMs);
+  const pause = findSourcePause(spec, timeMs);
   const kept = {
     // Users pause a source to change versions by hand.
     revertedVersions: pause ? [] : [...facts.revertedVersions ?? before.revertedVersions],
@@ -186,7 +189,7 @@ export function planSourceSync(
     hostKey: hostKey ?? before.hostKey,
     hostKeyOrigin: hostKey ? originOf(spec.url) : before.hostKeyOrigin,
   };
-  const pausedMs = pause ? endMsOf(pause) - facts.nowMs : Infinity;
+  const pausedMs = pause ? endMsOf(pause) - timeMs : Infinity;
   const write = (waiting: Reason | undefined, fields: Fields, action?: SyncAction) => {
     // A user may resume or abort a stopped staged upgrade at any time.
     const isSettled = !action && !stagedUpgrade &&

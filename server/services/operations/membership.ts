@@ -33,7 +33,7 @@ import {
   findSkipNote,
   lockNoteOf,
 } from "../../../resources/maintenance/skips.ts";
-import { advised, type Operation, refusal, writeFor } from "./operation.ts";
+import { advised, holdsOf, type Operation, refusal, writeFor } from "./operation.ts";
 import { findRequest, requestDataWipe, withdrawDataWipe } from "./requests.ts";
 import {
   describeLeaving,
@@ -58,7 +58,6 @@ import { describeClaim, findIdentityDoubt } from "../../../resources/link/identi
 import { Link } from "../../../resources/link/link.ts";
 import { findSourcePause, GitSource } from "../../../resources/git_sources/git_source.ts";
 import { describeEndpointRemoval } from "../../view/preview/endpoint_removal.ts";
-import { peekHolds } from "../../../controllers/shared/holds.ts";
 import { nameOf } from "../../../resources/auth/names.ts";
 
 type Node = Resource<typeof MachineSetNode>;
@@ -289,8 +288,9 @@ function describeRemoval({ state, id, cluster }: Operation, node: Node): string 
     : `${leaves} loses its configuration and /var`;
 }
 
-function describeHold({ state, clock, id, cluster = "" }: Operation): string[] {
-  const hold = findHold(peekHolds(state, cluster), "request", { nowMs: clock.nowMs() });
+function describeHold(operation: Operation): string[] {
+  const { state, clock, id } = operation;
+  const hold = findHold(holdsOf(operation), "request", { nowMs: clock.nowMs() });
   return [hold?.blocker, findIdentityDoubt(peekResource(state, Link, id))]
     .flatMap((reason) => reason ? `it may have to wait before it leaves: ${reason.message}` : []);
 }

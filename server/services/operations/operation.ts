@@ -31,6 +31,8 @@ import {
   type MachineButton,
   OVERRIDE_LABELS,
 } from "../../../resources/machine/operation_buttons.ts";
+import { peekHolds } from "../../../controllers/shared/holds.ts";
+import type { HoldState } from "../../../resources/maintenance/hold.ts";
 
 /** The parts of the server that operations use. */
 export interface OperationParts extends MachineAccess {
@@ -46,7 +48,7 @@ export interface OperationParts extends MachineAccess {
   readonly configs?: Pick<Configs, "collectPatches" | "chooseDisk">;
   /** Probes whether a machine answers. Without it, a connected machine counts as answering. */
   readonly answers?: (machineId: string) => Promise<boolean>;
-  readonly clock: Pick<Clock, "nowMs">;
+  readonly clock: Pick<Clock, "nowMs" | "jumpMs">;
 }
 
 /** The context of one operation on one machine. */
@@ -127,4 +129,9 @@ export async function writeFor(
   else if (verb === "update") await state.update(draft, isKept ? {} : { expectedPhase: "running" });
   else await state.teardown(draft.metadata);
   record?.();
+}
+
+/** The holds of the machine's cluster, as the controllers see them. */
+export function holdsOf({ state, clock, cluster = "" }: Operation): HoldState {
+  return { ...peekHolds(state, cluster), clockJumpMs: clock.jumpMs?.() ?? 0 };
 }

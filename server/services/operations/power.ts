@@ -15,7 +15,14 @@ import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
 import { findHold, type Overrides } from "../../../resources/maintenance/hold.ts";
 import { InfraMachineConfig } from "../../../resources/provider/infra_machine.ts";
 import { switchOn } from "./provider_power.ts";
-import { advised, clearMachine, type Operation, refusal, withOverride } from "./operation.ts";
+import {
+  advised,
+  clearMachine,
+  holdsOf,
+  type Operation,
+  refusal,
+  withOverride,
+} from "./operation.ts";
 import { countVoters, hasMember, sendAsUnavailable } from "./voters.ts";
 import { faultTolerance, isQuorum } from "../../../controllers/safety/etcd/quorum.ts";
 import { whyApiWouldStop } from "./api_servers.ts";
@@ -29,7 +36,6 @@ import {
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { readCordon } from "../../../controllers/rollout/disruption/machine_node.ts";
 import type { ClearedMachine } from "./destructive_calls.ts";
-import { peekHolds } from "../../../controllers/shared/holds.ts";
 import { describeSoleEndpoint } from "../../view/preview/sole_endpoint.ts";
 import { predictPinned } from "./pinned_workloads.ts";
 import { commandOfButton } from "../../../resources/machine/operation_buttons.ts";
@@ -92,12 +98,10 @@ export async function rebootInTurn(
 }
 
 /** The hold that a queued reboot will wait for. */
-function describeHold(
-  { state, clock, id, cluster = "" }: Operation,
-  overrides: Overrides,
-): string[] {
+function describeHold(operation: Operation, overrides: Overrides): string[] {
+  const { clock, id } = operation;
   const subject = { nowMs: clock.nowMs(), machine: id, operation: "reboot", overrides } as const;
-  const hold = findHold(peekHolds(state, cluster), "disrupt", subject);
+  const hold = findHold(holdsOf(operation), "disrupt", subject);
   return hold === undefined ? [] : [`it will wait: ${hold.blocker.message}`];
 }
 
@@ -190,11 +194,11 @@ async function takeDown(
   { now, force }: Urgency,
   send: Send,
 ): Promise<string[]> {
-  const { state, talos, clock, id, cluster = "", dryRun } = operation;
+  const { talos, clock, id, cluster = "", dryRun } = operation;
   const anyway = (why: string | undefined, flag: "now" | "force") =>
     why && withOverride(operation, why, command === "reboot" ? "Reboot" : "Shut down", flag);
   const check = (risk?: string): ClearedMachine => {
-    const found = findHold(peekHolds(state, cluster), "request", {
+    const found = findHold(holdsOf(operation), "request", {
       nowMs: clock.nowMs(),
       machine: id,
     });

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, rejects } from "node:assert/strict";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { systemClock } from "../../../lib/base/clock.ts";
 import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../../controllers/safety/evidence/testing.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
-import { putResource } from "../../../lib/cosi/typed.ts";
+import { peekResource, putResource } from "../../../lib/cosi/typed.ts";
 import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
@@ -17,6 +18,8 @@ import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
 } from "../../../resources/labels.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
@@ -172,4 +175,17 @@ Deno.test("a refusal says so if a control plane answers but counts as down", asy
     operations.reboot({ machine: idOf(3), dryRun: true }),
     /with 1 of 3 members, while a rollout or a reboot of another control plane/,
   );
+});
+
+Deno.test("a pause that only a jump of the clock has ended still refuses a reboot", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const clock = { ...systemClock, jumpMs: () => 7_200_000 };
+  const site = { rebooted: [], serving: NUMBERS, clock };
+  const { state, operations } = await startCluster(cleanup, site);
+  const pause = { until: timestampFromMs(clock.nowMs() - 3_600_000) };
+  await putResource(state, ClusterMaintenance, { id: "a", spec: { pause } });
+  await rejects(operations.reboot({ machine: idOf(1) }), /paused.*--now/);
+  await operations.reboot({ machine: idOf(1), now: true });
+  const request = peekResource(state, DisruptionRequest, idOf(1));
+  deepStrictEqual(request?.spec.respectedPauses, ["globalPause"]);
 });

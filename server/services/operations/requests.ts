@@ -34,11 +34,10 @@ import { Machine } from "../../../resources/machine/machine.ts";
 import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { findHold, listInactivePauses } from "../../../resources/maintenance/hold.ts";
 import { TalosConfig } from "../../../resources/talos/talos_session.ts";
-import { advised, type Operation, refusal, withOverride, writeFor } from "./operation.ts";
+import { advised, holdsOf, type Operation, refusal, withOverride, writeFor } from "./operation.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { describeLeaving, hasRemovalStarted } from "../../../resources/cluster/node_removal.ts";
 import { describeDisk } from "../../../resources/machine/disks.ts";
-import { peekHolds } from "../../../controllers/shared/holds.ts";
 
 type RequestFields = Pick<
   MessageInitShape<typeof DisruptionRequest.schema>,
@@ -97,11 +96,11 @@ export async function putRequest(
     boot: peekResource(state, Link, id)?.spec.nodePublicKey ?? "",
   };
   const node = peekResource(state, MachineSetNode, id)?.metadata;
-  const overridesLock = findHold(peekHolds(state, cluster), "modify", { node }) !== undefined;
+  const overridesLock = findHold(holdsOf(operation), "modify", { node }) !== undefined;
   const isRemovalQueued = node?.phase === "tearingDown";
   const dataDisks = isRemovalQueued && fields.outOfService ? stored?.spec.dataDisks ?? [] : [];
   const respectedPauses = fields.now
-    ? listInactivePauses(peekHolds(state, cluster), operation.clock.nowMs(), id)
+    ? listInactivePauses(holdsOf(operation), operation.clock.nowMs(), id)
     : [];
   const spec = { overridesLock, respectedPauses, dataDisks, ...fields, purpose, ticket, boot };
   const metadata = stored?.metadata ?? newMetadata(DisruptionRequest, id);
@@ -234,9 +233,9 @@ export async function checkDrain(
   now: boolean,
   button: "Drain" | "Take out of service",
 ): Promise<string> {
-  const { state, clock, id, cluster = "" } = operation;
+  const { clock, id } = operation;
   const { name } = await findNode(operation);
-  const hold = findHold(peekHolds(state, cluster), "request", {
+  const hold = findHold(holdsOf(operation), "request", {
     nowMs: clock.nowMs(),
     machine: id,
     overrides: { now },

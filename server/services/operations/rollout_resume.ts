@@ -7,6 +7,7 @@ import { ctl } from "../../../lib/base/shell.ts";
 import { peekControls } from "../../../controllers/shared/holds.ts";
 import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
+import { RolloutHoldStatus } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { UpgradeOperationSchema } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -91,9 +92,12 @@ function resumeRollouts(
   { cluster, rollouts }: Extract<Target, { kind: "rollouts" }>,
 ): Expansion {
   const { id } = cluster.metadata;
+  // After a jump of the clock, a pause holds beyond its end.
+  const held = peekResource(context.state, RolloutHoldStatus, id)?.spec.paused ?? [];
   const isPaused = ({ stored }: NamedRollout): boolean =>
     peekControls(context.state, id).some(({ rollout, pause }) =>
-      rollout === stored.id && pause && context.nowMs < endMsOf(pause)
+      rollout === stored.id && pause &&
+      (context.nowMs < endMsOf(pause) || held.some((each) => each.rollout === rollout))
     );
   const paused = rollouts.filter(isPaused);
   if (paused.length === 0) {
