@@ -127,7 +127,8 @@ export const GitSourceReason = defineReasons({
     remedies: [
       "To finish the upgrade, commit its version again. Kubernetes cannot go back by a minor version.",
       {
-        description: "To go back, run the command that `batuta ctl source status` prints.",
+        description:
+          "To go back, run the command that `batuta ctl source status` prints for an Admin.",
         loss: { loss: "availability", loses: "each upgraded machine, while it is downgraded" },
       },
     ],

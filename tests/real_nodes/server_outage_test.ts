@@ -92,6 +92,7 @@ Deno.test({
         CLUSTER,
         clients.kubeconfig,
         "--service-account=test",
+        "--groups=system:masters",
         "--ttl=24h",
       ]),
     ]);
