@@ -78,6 +78,20 @@ Deno.test("a jump of the clock ends no pause and opens no window, and closes non
   assert.equal(holdAt({}, "2026-01-04T00:00Z", 3), "open");
 });
 
+Deno.test("a revert in git holds only the version that it takes back", () => {
+  const revert = { source: "fleet", talos: "", kubernetes: "1.35.0" };
+  const changes = [
+    { kind: "kubernetes", version: "1.35.0" },
+    { kind: "kubernetes", version: "1.34.1" },
+    { kind: "talos", version: "1.15.0" },
+    { kind: "patch", id: "a" },
+  ] as const;
+  deepStrictEqual(
+    changes.map((change) => findHold({ revert }, "start", { nowMs: 0, change })?.kind),
+    ["gitRevert", undefined, undefined, undefined],
+  );
+});
+
 Deno.test("findCronProblem() describes each invalid cron expression", () => {
   for (const sound of ["0 2 * * 7", "*/15 1-4 * jan-mar mon,fri", "0 0 29 2 *", "0 2 * * sat#1"]) {
     assert.equal(findCronProblem(sound), undefined, sound);

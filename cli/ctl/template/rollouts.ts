@@ -2,7 +2,7 @@
 
 /** Reports the rollouts of the clusters that a sync has written. @module */
 
-import { CodedError, formatError } from "../../../lib/base/errors.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import { oneLine } from "../../../lib/base/words.ts";
 import type { ChangeSet } from "../../../resources/templates/change_set.ts";
 import type { Server } from "../answers.ts";
@@ -36,11 +36,11 @@ export async function reportRollouts(
       isLate ||= waitMs !== undefined && cause === "";
       continue;
     }
-    const dnsFailure = isInSync
-      ? undefined
-      : await awaitFirstPods(server.state, cluster, untilMs).then(() => undefined, formatError);
-    if (dnsFailure !== undefined) {
-      failures.push(dnsFailure);
+    try {
+      if (!isInSync) await awaitFirstPods(server.state, cluster, untilMs);
+    } catch (error) {
+      if (codeOf(error) !== "deadlineExceeded") throw error;
+      failures.push(formatError(error));
       isLate = true;
       continue;
     }

@@ -10,7 +10,7 @@ import { findScaleError, isCrashLooping, startLimitMs } from "./tracking.ts";
 /**
  * The only ready replica, if the others of its template are missing, starting or failing: its own
  * replacement would fare no better. A standby, a pod of another release and one without room say
- * nothing about that, unless an ordered StatefulSet would wait for that pod.
+ * nothing about that. The last two do count if an ordered StatefulSet would wait for them.
  */
 export function findLastOfDegraded(
   { record, pods }: Workload,

@@ -183,7 +183,7 @@ Deno.test("the node of a failing replica reboots, and that of the last one does 
   deepStrictEqual(rollout.cluster.nodes.map(({ changedMs }) => !!changedMs), [true, false, false]);
 });
 
-Deno.test("a StatefulSet member stays if an earlier one is Pending, because it would not come back", async () => {
+Deno.test("the last ready member of an ordered StatefulSet stays if an earlier one is Pending", async () => {
   const outcomeWith = (nodes: string, isOrdered: boolean): Promise<string> =>
     outcomeOf(start("reboot", web(nodes, { kind: "localVolume", isOrdered })));
   // There is no node x.

@@ -50,8 +50,8 @@ export async function reboot(
 ): Promise<{ effects: string[]; isQueued: boolean }> {
   const { state, id, cluster } = operation;
   const { now, force, rolling } = request;
-  const policy = cluster === undefined ? undefined : readDisruptionPolicy(state, cluster, id);
-  const powerCycle = request.powerCycle || policy?.settings.rebootMode === "powercycle";
+  const policy = policyOf(operation);
+  const powerCycle = isPowerCycle(request, policy);
   const send: Send = (machine) => operation.machines.reboot(machine, powerCycle);
   const verb = powerCycle ? "is power-cycled" : "reboots";
   const ofEndpoint = await describeEndpoint(operation);
@@ -78,23 +78,28 @@ export async function reboot(
   return { effects: [effect, ...ofEtcd, ...ofEndpoint], isQueued: false };
 }
 
-/** Stores the requests of a rolling reboot in one commit, or none if one of them is refused. */
+/** Stores the requests of a rolling reboot, or none if one of them is refused. */
 export async function rebootInTurn(
   operations: readonly Operation[],
-  { now, powerCycle }: PowerRequest,
+  request: PowerRequest,
 ): Promise<void> {
-  const request = (operation: Operation): Promise<void> => {
-    const { state, id, cluster } = operation;
-    const policy = cluster === undefined ? undefined : readDisruptionPolicy(state, cluster, id);
-    return putRequest(operation, DisruptionPurpose.REBOOT, {
-      now,
-      powerCycle: powerCycle || policy?.settings.rebootMode === "powercycle",
+  const store = (operation: Operation): Promise<void> =>
+    putRequest(operation, DisruptionPurpose.REBOOT, {
+      now: request.now,
+      powerCycle: isPowerCycle(request, policyOf(operation)),
       overridesLock: false,
     });
-  };
   operations.forEach(requireConnected);
-  await allFinished(operations.map((operation) => request({ ...operation, dryRun: true })));
-  await allFinished(operations.map(request));
+  await allFinished(operations.map((operation) => store({ ...operation, dryRun: true })));
+  await allFinished(operations.map(store));
+}
+
+function policyOf({ state, id, cluster }: Operation): DisruptionPolicy | undefined {
+  return cluster === undefined ? undefined : readDisruptionPolicy(state, cluster, id);
+}
+
+function isPowerCycle({ powerCycle }: PowerRequest, policy: DisruptionPolicy | undefined): boolean {
+  return powerCycle || policy?.settings.rebootMode === "powercycle";
 }
 
 /** The hold that a queued reboot will wait for. */
