@@ -59,8 +59,8 @@ export interface ReasonDefinition {
 
 /** `resources/reasons/advice.ts` documents the fields, and the catalogue checks their values. */
 type Advice =
-  | string
-  | { readonly description: string } & Partial<Record<"action" | "command" | "loss", unknown>>;
+  & { readonly description: string; readonly loss: Readonly<Record<"loss" | "loses", string>> }
+  & Partial<Record<"action" | "command", unknown>>;
 
 /** The ways to end a problem are declared with its code, and nowhere else. */
 type Declaration =

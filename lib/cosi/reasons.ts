@@ -8,6 +8,10 @@ function errorText(error: string): string {
   return error;
 }
 
+function repair(description: string) {
+  return { description, loss: { loss: "none", loses: "nothing" } } as const;
+}
+
 /** Reasons of the controller engine. */
 export const EngineReason = defineReasons({
   ActionInProgress: {
@@ -63,29 +67,29 @@ export const EngineReason = defineReasons({
     message: errorText,
     description: "Eight or more requests in a row could not be delivered or timed out.",
     remedies: [
-      "Check that the machine or service is running and reachable. Batuta keeps retrying.",
+      repair("Check that the machine or service is running and reachable. Batuta keeps retrying."),
     ],
   },
   RepeatedFailure: {
     severity: "actionRequired",
     message: errorText,
     description: "Eight or more attempts in a row failed.",
-    remedies: ["Fix the cause that the error names. Batuta keeps retrying."],
+    remedies: [repair("Fix the cause that the error names. Batuta keeps retrying.")],
   },
   RequestRejected: {
     severity: "actionRequired",
     message: errorText,
     description:
       "A request was rejected as invalid or unsupported, so a retry is unlikely to help.",
-    remedies: ["Fix the cause that the error names. Batuta keeps retrying."],
+    remedies: [repair("Fix the cause that the error names. Batuta keeps retrying.")],
   },
   ReconcileStopped: {
     severity: "actionRequired",
     message: errorText,
     description: "A controller met a permanent or internal error and stopped retrying.",
-    remedies: [
+    remedies: [repair(
       "Fix the cause that the error names, or report a bug with the server log. " +
-      "Batuta retries when a related resource changes.",
-    ],
+        "Batuta retries when a related resource changes.",
+    )],
   },
 });

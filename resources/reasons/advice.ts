@@ -3,6 +3,7 @@
 /** The form in which a reason declares its remedies, and the remedies that several share. @module */
 
 import type { AdvisorName } from "./fitted_remedies.ts";
+import { MAY_FAIL_AGAIN } from "./losses.ts";
 import { type Loss, NO_LOSS, type RemedyAction } from "./remedy.ts";
 
 /** A remedy of a reason code. */
@@ -15,8 +16,8 @@ export interface DeclaredRemedy {
    * shows details, or has words in capitals that the user must replace.
    */
   readonly command?: string;
-  /** Nothing by default. */
-  readonly loss?: Loss;
+  /** If the description offers a choice, the greatest loss among its options. */
+  readonly loss: Loss;
   /** The server replaces the remedy with the steps that fit the state. */
   readonly advisor?: AdvisorName;
   /** It is left out if an advisor has found a step. */
@@ -27,33 +28,30 @@ export interface DeclaredRemedy {
   readonly when?: string;
 }
 
-/** A text is a manual step that loses nothing. */
-export type Advice = string | DeclaredRemedy;
+/** A manual step. */
+export function step(description: string, loss: Loss): DeclaredRemedy {
+  return { description, loss };
+}
 
 /** A command of `ctl` that carries the remedy out. */
-export function run(description: string, command: string, loss: Loss = NO_LOSS): DeclaredRemedy {
+export function run(description: string, command: string, loss: Loss): DeclaredRemedy {
   return { description, action: "command", command, loss };
 }
 
 /** A manual step for a state in which no fitted remedy applies. */
-export function otherwise(description: string, command = ""): DeclaredRemedy {
-  return { description, command, isFallback: true };
+export function otherwise(description: string, loss: Loss, command = ""): DeclaredRemedy {
+  return { description, loss, command, isFallback: true };
 }
 
 /** A step for a cluster that no server manages. */
-export function standalone(description: string, when?: string): DeclaredRemedy {
-  return { description, isStandalone: true, ...when && { when } };
+export function standalone(description: string, loss: Loss, when?: string): DeclaredRemedy {
+  return { description, loss, isStandalone: true, ...when && { when } };
 }
 
 /** The loss of ending a hold. */
 export function lifting(hold: string): Loss {
   return { loss: "protection", loses: `${hold}, so the waiting changes start` };
 }
-
-export const MAY_FAIL_AGAIN: Loss = {
-  loss: "availability",
-  loses: "a machine, if the change fails again",
-};
 
 export const RETRY_PATCHES: DeclaredRemedy = run(
   "Try the change again, if the failure had another cause.",
@@ -70,32 +68,40 @@ export const READMIT: DeclaredRemedy = run(
 export const READOPT: DeclaredRemedy = run(
   "Take back the machines that have joined since the server's backup.",
   "batuta ctl cluster readopt <cluster>",
+  NO_LOSS,
 );
 
 export const FIX_COMPONENT: DeclaredRemedy = otherwise(
   "Fix the component that the message names; its log has the error.",
+  NO_LOSS,
   "batuta ctl machine logs <machine>",
 );
 
 export const FIX_HEALTH_CHECK: DeclaredRemedy = {
   description: "Repair the application or the storage that the health check tests.",
   action: "fixHealthCheck",
+  loss: NO_LOSS,
 };
 
 export const RELAX_BUDGET: DeclaredRemedy = {
   description: "Add replicas or capacity until the PodDisruptionBudget allows the eviction.",
   action: "relaxPodDisruptionBudget",
+  loss: NO_LOSS,
 };
 
 export const FIX_REFUSAL: DeclaredRemedy = {
   description: "Fix the cause that the API server names. If an operator such as KubeVirt or " +
     "Strimzi is moving the pod, wait for it, and do not delete the pod.",
   action: "fixWorkload",
+  loss: NO_LOSS,
 };
 
 export const RENEW_CERTIFICATE = [
-  "Replace the certificate's files; the server reads them again by itself.",
-  "With ACME, fix the error of the renewal that the server's log has. The server retries by itself, and at once after SIGHUP.",
+  step("Replace the certificate's files; the server reads them again by itself.", NO_LOSS),
+  step(
+    "With ACME, fix the error of the renewal that the server's log has. The server retries by itself, and at once after SIGHUP.",
+    NO_LOSS,
+  ),
 ] as const;
 
 /** Talos has no shell, so only a pod can delete files. The command only reads. */

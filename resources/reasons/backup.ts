@@ -6,7 +6,8 @@ import { about, defineReasons } from "../../lib/base/reason.ts";
 import { sh } from "../../lib/base/shell.ts";
 import { listedNames } from "../../lib/base/words.ts";
 import { Fitted } from "./fitted_remedies.ts";
-import { otherwise, READOPT, run } from "./advice.ts";
+import { lifting, otherwise, READOPT, run, step } from "./advice.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 /** Reasons of etcd backups and restores. */
 export const BackupReason = defineReasons({
@@ -18,6 +19,7 @@ export const BackupReason = defineReasons({
       run(
         "Fix the cause that the error names, and take a backup.",
         "batuta ctl backup create <cluster>",
+        NO_LOSS,
       ),
     ],
   },
@@ -26,7 +28,10 @@ export const BackupReason = defineReasons({
     message: (detail: string) => detail,
     description: "The cluster has a backup interval, but scheduled backups are not enabled.",
     remedies: [
-      "Set `enabled: true` in the cluster's `backupconfiguration`, or remove the interval.",
+      step("Set `enabled: true` in the cluster's `backupconfiguration`, or remove the interval.", {
+        loss: "protection",
+        loses: "the scheduled backups, if you remove the interval",
+      }),
     ],
   },
   ServerBackupFailed: {
@@ -37,6 +42,7 @@ export const BackupReason = defineReasons({
       run(
         "Fix the cause that the error names, and take a backup.",
         "batuta ctl backup create --server",
+        NO_LOSS,
       ),
     ],
   },
@@ -63,6 +69,7 @@ export const BackupReason = defineReasons({
       Fitted.resolveDifferences,
       otherwise(
         "Read all differences, and do what each one says. Then resume the cluster.",
+        lifting("the pause"),
         "batuta ctl get restorechecks <cluster> -o yaml",
       ),
     ],
@@ -92,6 +99,7 @@ export const BackupReason = defineReasons({
       description:
         "For a folder, check its free space and its permissions. For a bucket, set the right AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and store the bucket again.",
       command: "batuta ctl backup bucket BUCKET --s3-endpoint URL",
+      loss: NO_LOSS,
     }],
   },
   EtcdRestoreInProgress: {
@@ -119,6 +127,7 @@ export const BackupReason = defineReasons({
       Fitted.completeControlPlane,
       otherwise(
         "Wait until these control planes and all etcd members answer. Do not repeat the restore.",
+        NO_LOSS,
       ),
     ],
   },

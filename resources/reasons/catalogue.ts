@@ -5,7 +5,7 @@
 import type { Reason, ReasonDefinition } from "../../lib/base/reason.ts";
 import { ServerReason } from "./server.ts";
 import { EngineReason } from "../../lib/cosi/reasons.ts";
-import type { Advice } from "./advice.ts";
+import type { DeclaredRemedy } from "./advice.ts";
 import { BackupReason } from "./backup.ts";
 import { CheckReason } from "./check.ts";
 import { ClusterReason } from "./cluster.ts";
@@ -33,7 +33,7 @@ import { StorageReason } from "./storage.ts";
 
 /** The documentation of a code, with its remedies. */
 export interface DocumentedReason extends ReasonDefinition {
-  readonly remedies?: readonly Advice[];
+  readonly remedies?: readonly DeclaredRemedy[];
 }
 
 /** The reasons of one topic. */

@@ -6,7 +6,8 @@ import { defineReasons, SEVERITIES, type Severity } from "../../lib/base/reason.
 import { ClusterMaintenanceSpecSchema } from "../../proto/gen/batuta/maintenance_pb.ts";
 import { findHold } from "../maintenance/hold.ts";
 import { findReason, REASON_AREAS, storedReason } from "./catalogue.ts";
-import { run } from "./advice.ts";
+import { run, step } from "./advice.ts";
+import { LOSSES, NO_LOSS } from "./remedy.ts";
 import { adviceOf, declaredRemedies, describeRemedies, fillIn } from "./declared_remedies.ts";
 
 const ALL = REASON_AREAS.flatMap(({ reasons }) => reasons);
@@ -127,13 +128,20 @@ Deno.test("the remedies of a code that requires action are instructions", () => 
   }
 });
 
-Deno.test("a code that requires action and has no remedy is a type error", () => {
+Deno.test("a code that requires action and has no remedy, or no loss, is a type error", () => {
   const declared = { severity: "actionRequired", message: "m", description: "D." } as const;
   // @ts-expect-error The remedies are missing.
   defineReasons({ Missing: declared });
   // @ts-expect-error The list is empty.
   defineReasons({ Empty: { ...declared, remedies: [] } });
-  strictEqual(defineReasons({ Fine: { ...declared, remedies: ["Do it."] } }).Fine().code, "Fine");
+  // @ts-expect-error A text has no loss.
+  defineReasons({ Text: { ...declared, remedies: ["Do it."] } });
+  // @ts-expect-error The loss is missing.
+  defineReasons({ Lossless: { ...declared, remedies: [{ description: "Do it." }] } });
+  strictEqual(
+    defineReasons({ Fine: { ...declared, remedies: [step("Do it.", NO_LOSS)] } }).Fine().code,
+    "Fine",
+  );
 });
 
 Deno.test("a risk that only warns offers no approval", () => {
@@ -151,7 +159,7 @@ Deno.test("a certificate has the same remedies before and after it expires", () 
 });
 
 Deno.test("a command gets quoted values, and is left out if one is missing", () => {
-  const declared = run("Resume.", "batuta ctl rollout resume <cluster>/config");
+  const declared = run("Resume.", "batuta ctl rollout resume <cluster>/config", NO_LOSS);
   const { action, args, command } = fillIn(declared, { cluster: "a b;$&" });
   deepStrictEqual([action, args], ["command", ["rollout", "resume", "a b;$&/config"]]);
   strictEqual(command, "batuta ctl rollout resume 'a b;$&/config'");
@@ -180,7 +188,8 @@ Deno.test("every code is declared once and is documented", () => {
     match(code, /^[A-Z][A-Za-z]+$/);
     for (const sentence of [description, adviceOf(code)]) match(sentence, /\.$/, code);
     const remedies = declaredRemedies(code);
-    for (const { command = "" } of remedies) {
+    for (const { command = "", loss } of remedies) {
+      ok(LOSSES.includes(loss.loss) && loss.loses !== "", code);
       doesNotMatch(
         command,
         /<(?!(?:machine|name|cluster|configpatch|rollout|upgrade)>)|["']/,

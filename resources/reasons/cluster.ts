@@ -4,10 +4,13 @@
 
 import { about, defineReasons } from "../../lib/base/reason.ts";
 import { Fitted } from "./fitted_remedies.ts";
-import { otherwise, standalone } from "./advice.ts";
+import { otherwise, standalone, step } from "./advice.ts";
+import { INSTALL_DISK } from "./losses.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 const READ_API_SERVER_LOG = standalone(
   'Find its container with "talosctl containers -k", and read its log. If it runs, pass a --kubeconfig with an address that this host can reach.',
+  NO_LOSS,
 );
 
 /** Reasons about the life cycle of clusters and machine sets. */
@@ -22,7 +25,9 @@ export const ClusterReason = defineReasons({
     severity: "actionRequired",
     message: (kind: "cluster" | "machine set", id: string) => `${kind} "${id}" does not exist`,
     description: "A label of the resource names a cluster or a machine set that does not exist.",
-    remedies: ["Create the cluster or machine set, or correct the label that refers to it."],
+    remedies: [
+      step("Create the cluster or machine set, or correct the label that refers to it.", NO_LOSS),
+    ],
   },
   ParentBeingDeleted: {
     severity: "progress",
@@ -38,6 +43,7 @@ export const ClusterReason = defineReasons({
       description:
         "Add the version to `talosVersions` in the server's configuration, or choose another.",
       command: "batuta ctl get talosversions",
+      loss: NO_LOSS,
     }],
   },
   ImportInProgress: {
@@ -53,6 +59,7 @@ export const ClusterReason = defineReasons({
     remedies: [{
       description: "Correct the config patches.",
       command: "batuta ctl get machinependingupdates -o yaml",
+      loss: NO_LOSS,
     }, {
       description: "Unlock the cluster with `--accept-changes`.",
       loss: { loss: "availability", loses: "the running configuration; machines may reboot" },
@@ -62,7 +69,7 @@ export const ClusterReason = defineReasons({
     severity: "actionRequired",
     message: "the cluster has no control plane",
     description: "etcd cannot be bootstrapped, because the control plane has no machines.",
-    remedies: ["Add a machine to the control plane machine set."],
+    remedies: [step("Add a machine to the control plane machine set.", INSTALL_DISK)],
   },
   ControlPlaneDisconnected: {
     severity: "progress",
@@ -84,7 +91,7 @@ export const ClusterReason = defineReasons({
         message: `etcd may have been bootstrapped on machine ${machine}, which is not ready`,
       }, [machine]),
     description: "Bootstrapping a second machine could create two separate etcd clusters.",
-    remedies: [Fitted.powerOn, otherwise("Repair the machine that may hold etcd."), {
+    remedies: [Fitted.powerOn, otherwise("Repair the machine that may hold etcd.", NO_LOSS), {
       description:
         "If it is lost for good, remove it from the cluster, and force that with `ctl machine release`.",
       loss: { loss: "data", loses: "any etcd data on it; its disk keeps the cluster's keys" },
@@ -95,7 +102,7 @@ export const ClusterReason = defineReasons({
     message: (first: number, last: number) =>
       `all load balancer ports from ${first} to ${last} are in use`,
     description: "Each cluster needs one port for the load balancer of its Kubernetes API.",
-    remedies: ["Widen `loadBalancer.portRange` in the server's configuration."],
+    remedies: [step("Widen `loadBalancer.portRange` in the server's configuration.", NO_LOSS)],
   },
   WorkerPortUnavailable: {
     severity: "actionRequired",
@@ -103,8 +110,11 @@ export const ClusterReason = defineReasons({
       `the server cannot listen on port 6443 of its tunnel address: ${detail}`,
     description: "Workers use this port when they cannot reach a control plane directly.",
     remedies: [
-      "Bind the other listener on port 6443 to `0.0.0.0` or to one address instead of `[::]`, " +
-      "or set `wireguard.mode: user`.",
+      step(
+        "Bind the other listener on port 6443 to `0.0.0.0` or to one address instead of `[::]`, " +
+          "or set `wireguard.mode: user`.",
+        NO_LOSS,
+      ),
     ],
   },
   KubernetesAPINotReady: {
@@ -131,6 +141,7 @@ export const ClusterReason = defineReasons({
       Fitted.repairControlPlanes,
       otherwise(
         "Check the control plane machines, their etcd members and their API servers.",
+        NO_LOSS,
         "batuta ctl cluster status <cluster>",
       ),
       READ_API_SERVER_LOG,
@@ -141,7 +152,12 @@ export const ClusterReason = defineReasons({
     message: (detail: string) => detail,
     description:
       "Kubernetes identifies a node by its name, so host names must be unique in a cluster.",
-    remedies: ["Give each machine its own host name with a config patch for that machine."],
+    remedies: [
+      step("Give each machine its own host name with a config patch for that machine.", {
+        loss: "availability",
+        loses: "the Node of a renamed machine, to which its local volumes stay bound",
+      }),
+    ],
   },
   MachineSetConfigErrors: {
     severity: "actionRequired",
@@ -151,6 +167,7 @@ export const ClusterReason = defineReasons({
     remedies: [{
       description: "Fix the configuration error of each machine.",
       command: "batuta ctl cluster status <cluster>",
+      loss: NO_LOSS,
     }],
   },
   DeletingDependents: {

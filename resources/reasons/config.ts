@@ -4,7 +4,9 @@
 
 import { defineReasons } from "../../lib/base/reason.ts";
 import { Fitted } from "./fitted_remedies.ts";
-import { otherwise } from "./advice.ts";
+import { otherwise, step } from "./advice.ts";
+import { IF_REMOVED, IF_UNDONE, INSTALL_DISK } from "./losses.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 /** Reasons about machine configurations. */
 export const ConfigReason = defineReasons({
@@ -16,6 +18,7 @@ export const ConfigReason = defineReasons({
     remedies: [{
       description: "Fix or delete the config patch.",
       command: "batuta ctl patch edit <configpatch>",
+      loss: IF_UNDONE,
     }, Fitted.undoBlockingPatches],
   },
   InvalidConfig: {
@@ -26,6 +29,7 @@ export const ConfigReason = defineReasons({
       Fitted.undoSuspects,
       otherwise(
         "Fix the config patch or the cluster setting that sets the field in the error.",
+        NO_LOSS,
         "batuta ctl patch list --cluster <cluster>",
       ),
     ],
@@ -35,7 +39,9 @@ export const ConfigReason = defineReasons({
     message: (name: string, cause: string) => `$(machine:${name}) has no value: ${cause}`,
     description:
       "A config patch uses a variable that no host name pattern or address pool provides.",
-    remedies: ["Annotate the machine set with a pattern or a pool, or remove the reference."],
+    remedies: [
+      step("Annotate the machine set with a pattern or a pool, or remove the reference.", NO_LOSS),
+    ],
   },
   AddressPoolExhausted: {
     severity: "actionRequired",
@@ -44,6 +50,7 @@ export const ConfigReason = defineReasons({
     remedies: [{
       description: "Add a range to the pool, or remove a machine. Batuta continues automatically.",
       command: "batuta ctl get machineassignments",
+      loss: IF_REMOVED,
     }],
   },
   SecretNotFound: {
@@ -54,6 +61,7 @@ export const ConfigReason = defineReasons({
     remedies: [{
       description: 'Set the secret with "batuta ctl secret set", or remove the reference.',
       command: "batuta ctl secret list",
+      loss: NO_LOSS,
     }],
   },
   NoInstallDisk: {
@@ -61,7 +69,10 @@ export const ConfigReason = defineReasons({
     message: (detail: string) => detail,
     description:
       "The server can choose none of the machine's disks, or the chosen install disk is missing.",
-    remedies: ["Choose another install disk, if the machine has a suitable one.", Fitted.emptyDisk],
+    remedies: [
+      step("Choose another install disk, if the machine has a suitable one.", INSTALL_DISK),
+      Fitted.emptyDisk,
+    ],
   },
   ConfigInTryMode: {
     severity: "progress",

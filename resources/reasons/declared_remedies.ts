@@ -5,7 +5,7 @@
 import { shellWord } from "../../lib/base/shell.ts";
 import type { DeclaredRemedy } from "./advice.ts";
 import { findReason } from "./catalogue.ts";
-import { NO_LOSS, type Remedy } from "./remedy.ts";
+import type { Remedy } from "./remedy.ts";
 
 /** The values for the words in angle brackets. */
 export interface Values {
@@ -24,13 +24,12 @@ const PLACEHOLDER = /<(\w+)>/g;
 /** The remedies of a code in the order of its declaration, with a server or else without one. */
 export function declaredRemedies(code: string, isStandalone = false): DeclaredRemedy[] {
   return (findReason(code)?.remedies ?? [])
-    .map((each): DeclaredRemedy => typeof each === "string" ? { description: each } : each)
     .filter((each) => (each.isStandalone ?? false) === isStandalone);
 }
 
 /** A remedy whose command lacks a value becomes a manual step without a command. */
 export function fillIn(
-  { description, action = "manual", command = "", loss = NO_LOSS }: DeclaredRemedy,
+  { description, action = "manual", command = "", loss }: DeclaredRemedy,
   values: Values,
   machines: string[] = [],
 ): Remedy {

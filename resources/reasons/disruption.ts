@@ -5,7 +5,9 @@
 import { about, defineReasons } from "../../lib/base/reason.ts";
 import { listedNames } from "../../lib/base/words.ts";
 import { Fitted } from "./fitted_remedies.ts";
-import { FIX_HEALTH_CHECK, otherwise } from "./advice.ts";
+import { FIX_HEALTH_CHECK, otherwise, step } from "./advice.ts";
+import { MAY_FAIL_AGAIN } from "./losses.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 /** Reasons of disruption budgets, health checks and requested reboots. */
 export const DisruptionReason = defineReasons({
@@ -32,10 +34,10 @@ export const DisruptionReason = defineReasons({
       Fitted.endDrains,
       Fitted.undoSuspects,
       Fitted.repairMachines,
-      otherwise(
-        "Wait until the machine is back, or raise the disruption budget.",
-        "batuta ctl cluster show <cluster>",
-      ),
+      otherwise("Wait until the machine is back, or raise the disruption budget.", {
+        loss: "protection",
+        loses: "the limit, if you raise it, so another machine goes down too",
+      }, "batuta ctl cluster show <cluster>"),
     ],
   },
   DrainUsesBudget: {
@@ -86,6 +88,7 @@ export const DisruptionReason = defineReasons({
     remedies: [{
       description: "Fix the error of the hook's Job, or edit the hook. Batuta repeats the Job.",
       action: "fixHook",
+      loss: NO_LOSS,
     }, Fitted.skipFailedHooks],
   },
   DrainingCanary: {
@@ -110,6 +113,7 @@ export const DisruptionReason = defineReasons({
         description:
           "Fix the error of the pod. If a new replica has started since, resume the rollout.",
         action: "fixWorkload",
+        loss: NO_LOSS,
       },
       Fitted.cancelRemovals,
       Fitted.undoAny,
@@ -124,7 +128,7 @@ export const DisruptionReason = defineReasons({
     remedies: [
       Fitted.undoBreaking,
       Fitted.exemptFailing,
-      otherwise("Adapt the workload to the change, and resume the rollout."),
+      otherwise("Adapt the workload to the change, and resume the rollout.", MAY_FAIL_AGAIN),
     ],
   },
   WaitingForGracePeriod: {
@@ -151,7 +155,7 @@ export const DisruptionReason = defineReasons({
     severity: "blocked",
     message: () => "the Kubernetes API does not answer, so the drained node may have pods again",
     description: "A drained machine goes down only while its node is known to be cordoned.",
-    remedies: ["Bring the Kubernetes API back. Batuta then continues."],
+    remedies: [step("Bring the Kubernetes API back. Batuta then continues.", NO_LOSS)],
   },
   RebootInProgress: {
     severity: "progress",
@@ -171,7 +175,11 @@ export const DisruptionReason = defineReasons({
     remedies: [
       Fitted.cancelReboots,
       Fitted.repairAfterGate,
-      otherwise("Fix the component that the message names.", "batuta ctl machine logs <machine>"),
+      otherwise(
+        "Fix the component that the message names.",
+        NO_LOSS,
+        "batuta ctl machine logs <machine>",
+      ),
     ],
   },
 });

@@ -3,15 +3,18 @@
 /** What `batuta ctl doctor` finds on a server that works, but is not prepared for a failure. @module */
 
 import { defineReasons } from "../../lib/base/reason.ts";
-import { type Advice, RENEW_CERTIFICATE, run, standalone } from "./advice.ts";
+import { type DeclaredRemedy, RENEW_CERTIFICATE, run, standalone, step } from "./advice.ts";
+import { ONE_REBOOT } from "./losses.ts";
+import { NO_LOSS } from "./remedy.ts";
 
-const SET_BUCKET: Advice = {
+const SET_BUCKET: DeclaredRemedy = {
   description: "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and choose a bucket.",
   command: "batuta ctl backup bucket BUCKET --s3-endpoint URL",
+  loss: NO_LOSS,
 };
 
 /** Declares a finding, whose message the caller writes. */
-export function finding(description: string, ...remedies: [Advice, ...Advice[]]) {
+export function finding(description: string, ...remedies: [DeclaredRemedy, ...DeclaredRemedy[]]) {
   return {
     severity: "actionRequired",
     message: (detail: string) => detail,
@@ -29,15 +32,15 @@ export const DoctorReason = defineReasons({
   BackupOnStateDisk: finding(
     "The backups would be lost together with the state that they protect.",
     SET_BUCKET,
-    "Mount another disk at etcdBackup.folder.",
+    step("Mount another disk at etcdBackup.folder.", NO_LOSS),
   ),
   ServerBackupOutdated: finding(
     "The server has no backup of its own state from the last two intervals, or two days without a schedule.",
-    run("Take a backup now.", "batuta ctl backup create --server"),
+    run("Take a backup now.", "batuta ctl backup create --server", NO_LOSS),
   ),
   EtcdBackupOutdated: finding(
     "The cluster has no etcd backup from the last two intervals, or two days without a schedule.",
-    run("Take a backup now.", "batuta ctl backup create <cluster>"),
+    run("Take a backup now.", "batuta ctl backup create <cluster>", NO_LOSS),
   ),
   JoinCaMissing: finding(
     "A machine boots without the built-in join CA. It works, but could not join again after a wipe, so its removal waits.",
@@ -45,6 +48,7 @@ export const DoctorReason = defineReasons({
       description:
         "Upgrade Talos to any later release, which adds the CA. A custom installer for systemd-boot must have the CA itself.",
       command: "batuta ctl cluster upgrade <cluster> --talos VERSION",
+      loss: { loss: "availability", loses: "each machine in turn, for one reboot" },
     },
   ),
   MachineInUnknownCluster: finding(
@@ -60,6 +64,7 @@ export const DoctorReason = defineReasons({
     {
       description: "Add a webhook, or a target of another type.",
       command: "batuta ctl notification create on-call --type webhook --url URL",
+      loss: NO_LOSS,
     },
   ),
   CredentialExpiring: finding(
@@ -68,23 +73,33 @@ export const DoctorReason = defineReasons({
       description:
         "Renew a key or a join token, or rotate a cluster's Talos or Kubernetes CA, before it expires.",
       when: "renewable",
+      loss: NO_LOSS,
     },
     {
       description:
         "For another CA of a cluster, which Batuta cannot rotate: move the workloads to a new cluster in time.",
       when: "cluster_ca",
+      loss: NO_LOSS,
     },
     {
       description:
         "For the API's CA: set api.tls, or move ca.pem and ca.key out of api.directory to get a new one. Every client must then trust the new certificate.",
       when: "api_ca",
+      loss: {
+        loss: "availability",
+        loses: "the access of each client, until it trusts the new certificate",
+      },
     },
-    ...RENEW_CERTIFICATE.map((description) => ({ description, when: "tls_certificate" })),
-    standalone('Issue another with "talosctl config new".', "talosconfig"),
-    standalone('Issue another with "talosctl kubeconfig".', "kubeconfig"),
-    standalone('Rotate it with "talosctl rotate-ca".', "renewable"),
-    standalone("Plan its replacement in time: talosctl cannot rotate this CA.", "cluster_ca"),
-    standalone("Check the node's clock, and reboot the node.", "api_server"),
+    ...RENEW_CERTIFICATE.map((each) => ({ ...each, when: "tls_certificate" })),
+    standalone('Issue another with "talosctl config new".', NO_LOSS, "talosconfig"),
+    standalone('Issue another with "talosctl kubeconfig".', NO_LOSS, "kubeconfig"),
+    standalone('Rotate it with "talosctl rotate-ca".', NO_LOSS, "renewable"),
+    standalone(
+      "Plan its replacement in time: talosctl cannot rotate this CA.",
+      NO_LOSS,
+      "cluster_ca",
+    ),
+    standalone("Check the node's clock, and reboot the node.", ONE_REBOOT, "api_server"),
   ),
   AccessOrphaned: finding(
     "An access rule, a token or a secret names an account or a cluster that does not exist.",
@@ -103,7 +118,7 @@ export const DoctorReason = defineReasons({
   ),
   SelectorTakenLiterally: finding(
     "A stored selector has quotes or other syntax of the machine filter. It is taken literally, so it may match everything or nothing.",
-    "Correct the selector, and check in the plan which machines that changes.",
+    step("Correct the selector, and check in the plan which machines that changes.", NO_LOSS),
   ),
   EvenControlPlaneCount: finding(
     "With an even number of members, etcd survives no more failures than with one member fewer.",
@@ -114,11 +129,20 @@ export const DoctorReason = defineReasons({
   ),
   QuorumInOneDomain: finding(
     "etcd loses its quorum if one failure domain fails. It needs control planes in at least three domains.",
-    "Label the machines, and replace a control plane with a machine of another domain. The server moves none by itself.",
+    step(
+      "Label the machines, and replace a control plane with a machine of another domain. The server moves none by itself.",
+      {
+        loss: "disk",
+        loses: "the local volumes of the replaced control plane, and its successor's install disk",
+      },
+    ),
   ),
   ControlPlaneOnDHCP: finding(
     "etcd's members find each other by address, and lose their quorum if all get new leases at once.",
-    "Give the control planes their present addresses as static ones. If your DHCP server reserves them, nothing is needed.",
+    step(
+      "Give the control planes their present addresses as static ones. If your DHCP server reserves them, nothing is needed.",
+      NO_LOSS,
+    ),
   ),
   CoreDNSOnOneNode: finding(
     "All CoreDNS replicas run on one node. If it fails, pods have no DNS until Kubernetes replaces them, five minutes later.",
@@ -130,38 +154,57 @@ export const DoctorReason = defineReasons({
   ),
   PodMTULowered: finding(
     "Cilium gives pods the smallest MTU of a node's network interfaces, and the tunnel to the server has 1280.",
-    "Set Cilium's Helm value MTU to the MTU of your network, or name your interfaces in the value devices. Then restart Cilium.",
+    step(
+      "Set Cilium's Helm value MTU to the MTU of your network, or name your interfaces in the value devices. Then restart Cilium.",
+      { loss: "availability", loses: "the pod network of each node, while Cilium restarts" },
+    ),
   ),
   HostFirewallEnabled: finding(
     "Cilium's host policies can block the tunnel between a node and the server.",
-    "Allow nodes to reach the server's machine API and WireGuard port, and allow the traffic inside the tunnel.",
+    step(
+      "Allow nodes to reach the server's machine API and WireGuard port, and allow the traffic inside the tunnel.",
+      NO_LOSS,
+    ),
   ),
   UpgradeToolRunning: finding(
     "A tool in the cluster can upgrade and reboot nodes, regardless of the server's versions and disruption budget.",
-    "Move the tool's checks to the cluster's health checks, and remove the tool or scale it to zero.",
+    step(
+      "Move the tool's checks to the cluster's health checks, and remove the tool or scale it to zero.",
+      NO_LOSS,
+    ),
   ),
   AutoscalerRunning: finding(
     "An autoscaler creates and deletes nodes without the server. New nodes get no patches or upgrades.",
-    "Adopt the new nodes, or let the autoscaler resize machine sets through the server.",
+    step(
+      "Adopt the new nodes, or let the autoscaler resize machine sets through the server.",
+      NO_LOSS,
+    ),
   ),
   GitOpsToolRunning: finding(
     "Flux or Argo CD runs in a cluster that is about to be adopted.",
-    "Keep the tool. The server neither applies nor deletes the objects that it manages.",
+    step(
+      "Keep the tool. The server neither applies nor deletes the objects that it manages.",
+      NO_LOSS,
+    ),
   ),
   SurveyIncomplete: finding(
     "The server could not read which CNI settings, operators or tools a cluster has.",
-    "Fix the error of the Kubernetes API, and run the doctor again.",
+    step("Fix the error of the Kubernetes API, and run the doctor again.", NO_LOSS),
   ),
   DeletionProtectionOff: finding(
     "One command, or one deleted file in git, can wipe the cluster.",
     run(
       "Turn on its deletion protection.",
       "batuta ctl cluster set <cluster> --deletion-protection on",
+      NO_LOSS,
     ),
   ),
   HealthCheckIneffective: finding(
     "A health check does not pass, or its query has too short a range, so it would not stop a bad patch.",
-    "Fix the application, or correct the check with `batuta ctl cluster set --health-checks`.",
+    step(
+      "Fix the application, or correct the check with `batuta ctl cluster set --health-checks`.",
+      NO_LOSS,
+    ),
   ),
   VersionUnsupported: finding(
     "The cluster's Talos or Kubernetes is deprecated, not offered, incompatible with the other, or too old for fixes.",
@@ -174,14 +217,18 @@ export const DoctorReason = defineReasons({
       description:
         "If the server offers no upgrade to supported versions, add the missing releases first.",
       when: "notOffered",
+      loss: NO_LOSS,
     },
   ),
   TalosNewerThanServer: finding(
     "A cluster or the image factory has a Talos release that is newer than this Batuta.",
-    "Upgrade Batuta.",
+    step("Upgrade Batuta.", NO_LOSS),
   ),
   RecommendedSettingOff: finding(
     "The server's configuration lacks a setting that `batuta init` writes.",
-    "Keep a copy of the state key outside this host. Or, if the owners of the recovery keys may read the secrets of all clusters, set the keys for the server too and restart it.",
+    step(
+      "Keep a copy of the state key outside this host. Or, if the owners of the recovery keys may read the secrets of all clusters, set the keys for the server too and restart it.",
+      { loss: "protection", loses: "the separation of the keys, if you give them to the server" },
+    ),
   ),
 });

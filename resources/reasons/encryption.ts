@@ -3,6 +3,8 @@
 /** Why a machine with disk encryption is not configured, or does not boot. @module */
 
 import { defineReasons } from "../../lib/base/reason.ts";
+import { step } from "./advice.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 /** Reasons about disk encryption. */
 export const EncryptionReason = defineReasons({
@@ -13,6 +15,7 @@ export const EncryptionReason = defineReasons({
     remedies: [{
       description: "Remove the cause. Talos tries again every 30 seconds.",
       command: "batuta ctl machine logs <machine>",
+      loss: NO_LOSS,
     }],
   },
   DiskEncryptionUnsafe: {
@@ -20,6 +23,8 @@ export const EncryptionReason = defineReasons({
     message: (reason: string) => `the machine would not boot with encrypted disks: ${reason}`,
     description: "The machine gets no configuration, because it could not unlock or encrypt " +
       "its volumes afterward.",
-    remedies: ["Remove the cause that the message names, or choose another machine."],
+    remedies: [
+      step("Remove the cause that the message names, or choose another machine.", NO_LOSS),
+    ],
   },
 });

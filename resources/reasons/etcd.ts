@@ -4,7 +4,8 @@
 
 import { about, defineReasons } from "../../lib/base/reason.ts";
 import { Fitted } from "./fitted_remedies.ts";
-import { FREE_DISK, otherwise, standalone } from "./advice.ts";
+import { FREE_DISK, otherwise, standalone, step } from "./advice.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 /** Reasons of etcd membership and quorum checks. */
 export const EtcdReason = defineReasons({
@@ -21,9 +22,11 @@ export const EtcdReason = defineReasons({
       Fitted.regainQuorum,
       otherwise(
         "Bring back the control planes that are down. Keep every one that still runs: it has the data.",
+        NO_LOSS,
       ),
       standalone(
         "Bring back the other control planes, or the network between them. Keep every one that still runs: it has the data.",
+        NO_LOSS,
       ),
     ],
   },
@@ -33,7 +36,7 @@ export const EtcdReason = defineReasons({
     description: "etcd would lose its quorum if another member became unavailable now.",
     remedies: [
       Fitted.repairControlPlanes,
-      otherwise("Make all etcd members healthy.", "batuta ctl cluster status <cluster>"),
+      otherwise("Make all etcd members healthy.", NO_LOSS, "batuta ctl cluster status <cluster>"),
     ],
   },
   WaitingForEtcd: {
@@ -109,7 +112,7 @@ export const EtcdReason = defineReasons({
     remedies: [
       Fitted.repairControlPlanes,
       Fitted.releaseAwaited,
-      otherwise("Make all etcd members healthy.", "batuta ctl cluster status <cluster>"),
+      otherwise("Make all etcd members healthy.", NO_LOSS, "batuta ctl cluster status <cluster>"),
     ],
   },
   EtcdDiskTooFull: {
@@ -127,7 +130,10 @@ export const EtcdReason = defineReasons({
     message: (error: string) => `the last defragmentation of etcd has ended early: ${error}`,
     description: "etcd still needs a defragmentation.",
     remedies: [
-      "Fix the cause that the error names. Batuta tries again after an hour, or sooner if etcd is full; `ctl cluster defragment` does so now.",
+      step(
+        "Fix the cause that the error names. Batuta tries again after an hour, or sooner if etcd is full; `ctl cluster defragment` does so now.",
+        NO_LOSS,
+      ),
     ],
   },
   EtcdMembersUnknown: {
@@ -143,7 +149,10 @@ export const EtcdReason = defineReasons({
     description: "etcd has a member that runs on no machine of the cluster.",
     remedies: [
       Fitted.liftHold,
-      otherwise("Do what the message says. Batuta removes the orphaned member when that is safe."),
+      otherwise(
+        "Do what the message says. Batuta removes the orphaned member when that is safe.",
+        NO_LOSS,
+      ),
     ],
   },
 });

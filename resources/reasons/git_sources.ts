@@ -5,6 +5,9 @@
 import { defineReasons } from "../../lib/base/reason.ts";
 import { sh } from "../../lib/base/shell.ts";
 import { describePause, type PauseDetails } from "./rollout.ts";
+import { lifting, step } from "./advice.ts";
+import { IF_UNDONE } from "./losses.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 /** Reasons of git sources. */
 export const GitSourceReason = defineReasons({
@@ -30,7 +33,10 @@ export const GitSourceReason = defineReasons({
     message: (upgrade: string, detail: string) => `staged upgrade ${upgrade}: ${detail}`,
     description: "The staged upgrade of a commit has failed, or cannot be planned.",
     remedies: [
-      "Revert the commit, push a correction, or fix the cause and run `batuta ctl rollout resume fleet/NAME`.",
+      step(
+        "Revert the commit, push a correction, or fix the cause and run `batuta ctl rollout resume fleet/NAME`.",
+        IF_UNDONE,
+      ),
     ],
   },
   GitUpgradeIncomplete: {
@@ -41,13 +47,20 @@ export const GitSourceReason = defineReasons({
     description:
       "A cluster keeps older versions or patches than its template, because its staged upgrade " +
       "was aborted or left it out.",
-    remedies: ["Run the command in the message, or change them in the repository."],
+    remedies: [
+      step("Run the command in the message, or change them in the repository.", {
+        loss: "availability",
+        loses: "each machine of those clusters in turn, if the upgrade reboots it",
+      }),
+    ],
   },
   GitFetchFailed: {
     severity: "blocked",
     message: (error: string) => error,
     description: "The git server is unreachable, too slow or faulty. Nothing was changed.",
-    remedies: ["Check the URL, the network and the CA. Batuta retries automatically."],
+    remedies: [
+      step("Check the URL, the network and the CA. Batuta retries automatically.", NO_LOSS),
+    ],
   },
   GitSecretMissing: {
     severity: "actionRequired",
@@ -55,45 +68,61 @@ export const GitSourceReason = defineReasons({
       `a secret of the source is not set for its URL and CA; run "${sh`batuta ctl secret set ${origin} ${name}`}"`,
     description:
       "A git source names a secret that does not exist for the origin of its URL, or that was set before the source had its CA.",
-    remedies: ["Run the command in the message, or correct the URL or the name."],
+    remedies: [step("Run the command in the message, or correct the URL or the name.", NO_LOSS)],
   },
   GitAccessDenied: {
     severity: "actionRequired",
     message: (error: string) => error,
     description: "The git server refused the credentials, or has no such repository or ref.",
-    remedies: ["Correct the URL, ref or credentials with `batuta ctl source create --replace`."],
+    remedies: [
+      step(
+        "Correct the URL, ref or credentials with `batuta ctl source create --replace`.",
+        NO_LOSS,
+      ),
+    ],
   },
   GitHostKeyChanged: {
     severity: "actionRequired",
     message: (error: string) => error,
     description: "The SSH server presented a host key that the source does not trust.",
     remedies: [
-      "Verify the new key with the git server's operator, then pass it to `batuta ctl source create --replace --host-key`.",
+      step(
+        "Verify the new key with the git server's operator, then pass it to `batuta ctl source create --replace --host-key`.",
+        { loss: "protection", loses: "the check of the former host key" },
+      ),
     ],
   },
   GitLimitExceeded: {
     severity: "actionRequired",
     message: (error: string) => error,
     description: "The commit exceeds a size limit of git sources. Nothing was changed.",
-    remedies: ["Move the cluster definitions to a smaller repository, branch or path."],
+    remedies: [
+      step("Move the cluster definitions to a smaller repository, branch or path.", NO_LOSS),
+    ],
   },
   GitCommitInvalid: {
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "The commit has invalid files, or nothing to apply. Nothing was changed.",
-    remedies: ["Fix the files that `batuta ctl source status` lists, and push a new commit."],
+    remedies: [
+      step("Fix the files that `batuta ctl source status` lists, and push a new commit.", NO_LOSS),
+    ],
   },
   GitAccountMissing: {
     severity: "actionRequired",
     message: (account: string) => `the account "${account}" of the source no longer exists`,
     description: "The account whose permissions a git source uses was removed.",
-    remedies: ["Choose an account with `batuta ctl source create --replace --account`."],
+    remedies: [
+      step("Choose an account with `batuta ctl source create --replace --account`.", NO_LOSS),
+    ],
   },
   GitOwnershipConflict: {
     severity: "actionRequired",
     message: (conflict: string) => conflict,
     description: "A resource can have only one manager.",
-    remedies: ["Remove the definition from this source, or remove the other source."],
+    remedies: [
+      step("Remove the definition from this source, or remove the other source.", NO_LOSS),
+    ],
   },
   GitChangesRefused: {
     severity: "actionRequired",
@@ -101,7 +130,10 @@ export const GitSourceReason = defineReasons({
       `the changes of ${resource} are refused: ${error}`,
     description: "A change is invalid, or the source's account may not make it.",
     remedies: [
-      "Fix the errors that `batuta ctl source status` lists, or give the account the missing role.",
+      step(
+        "Fix the errors that `batuta ctl source status` lists, or give the account the missing role.",
+        NO_LOSS,
+      ),
     ],
   },
   GitConfirmationRequired: {
@@ -110,7 +142,10 @@ export const GitSourceReason = defineReasons({
       `syncing ${resource} deletes data or wipes machines, and waits for a confirmation`,
     description: "A git source changes nothing of a cluster until an Admin confirms its data loss.",
     remedies: [
-      "If the loss is not intended, correct the repository. After a replacement by hand, commit the new machine's UUID.",
+      step(
+        "If the loss is not intended, correct the repository. After a replacement by hand, commit the new machine's UUID.",
+        NO_LOSS,
+      ),
       {
         description: "Review `batuta ctl source status`, and run the command that it prints.",
         loss: { loss: "data", loses: "the machines and resources that the status lists" },
@@ -125,7 +160,10 @@ export const GitSourceReason = defineReasons({
     description: "A commit takes an upgrade back, and cannot be applied yet. No further machine " +
       "gets the version.",
     remedies: [
-      "To finish the upgrade, commit its version again. Kubernetes cannot go back by a minor version.",
+      step(
+        "To finish the upgrade, commit its version again. Kubernetes cannot go back by a minor version.",
+        { loss: "availability", loses: "each remaining machine in turn, while it is upgraded" },
+      ),
       {
         description:
           "To go back, run the command that `batuta ctl source status` prints for an Admin.",
@@ -137,21 +175,36 @@ export const GitSourceReason = defineReasons({
     severity: "actionRequired",
     message: (risks: string) => `the commit waits for an acknowledgement: ${risks}`,
     description: "A git source does not apply a change that may strand a machine or destroy data.",
-    remedies: ["Fix or revert the commit, or run the command in the message."],
+    remedies: [
+      step("Fix or revert the commit, or run the command in the message.", {
+        loss: "protection",
+        loses: "the protection against these risks, if you run the command",
+      }),
+    ],
   },
   GitSourceSuspended: {
     severity: "actionRequired",
     message: (...details: PauseDetails) =>
       `the server differs from the commit, and the source is ${describePause(...details)}`,
     description: "A suspended git source lists its changes, but applies none.",
-    remedies: ["Review the changes, then run `batuta ctl rollout resume source/NAME`."],
+    remedies: [
+      step(
+        "Review the changes, then run `batuta ctl rollout resume source/NAME`.",
+        lifting("the pause"),
+      ),
+    ],
   },
   GitHeldAfterRestore: {
     severity: "blocked",
     message: (cluster: string) =>
       `the server state was restored from a backup, and cluster "${cluster}" is still paused`,
     description: "Git sources apply nothing while a state restore keeps a cluster paused.",
-    remedies: ["Review `batuta ctl get restorechecks -o yaml`, then resume the cluster."],
+    remedies: [
+      step(
+        "Review `batuta ctl get restorechecks -o yaml`, then resume the cluster.",
+        lifting("the pause"),
+      ),
+    ],
   },
   GitSyncInterrupted: {
     severity: "blocked",

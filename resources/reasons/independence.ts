@@ -3,7 +3,9 @@
 /** Why a cluster does not boot without the server, or runs on a clock that may be wrong. @module */
 
 import { defineReasons } from "../../lib/base/reason.ts";
-import { run, standalone } from "./advice.ts";
+import { run, standalone, step } from "./advice.ts";
+import { IF_UNDONE } from "./losses.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 /** Only `ClockUnconfirmed` is a controller's wait. The others make up a cluster's verdict. */
 export const IndependenceReason = defineReasons({
@@ -17,6 +19,7 @@ export const IndependenceReason = defineReasons({
       run(
         "Give the workers the addresses of their control planes; nothing reboots. A VIP or another endpoint of the cluster's own works too.",
         "batuta ctl cluster set <cluster> --boot-without-server on",
+        NO_LOSS,
       ),
     ],
   },
@@ -30,6 +33,7 @@ export const IndependenceReason = defineReasons({
       description:
         "Give the cluster its own control plane endpoint, or remove the patch that switches KubePrism off.",
       command: "batuta ctl cluster set <cluster> --control-plane-endpoint URL",
+      loss: NO_LOSS,
     }],
   },
   ControlPlaneListOutdated: {
@@ -41,6 +45,7 @@ export const IndependenceReason = defineReasons({
     remedies: [{
       description: "End what holds the machines back: a pause, a lock, drift or a lost connection.",
       command: "batuta ctl explain <machine>",
+      loss: { loss: "protection", loses: "a pause or a lock that you end" },
     }],
   },
   EndpointIsOneControlPlane: {
@@ -53,9 +58,11 @@ export const IndependenceReason = defineReasons({
       run(
         "Give the workers the addresses of all control planes; nothing reboots. A VIP on all control planes works too.",
         "batuta ctl cluster set <cluster> --control-plane-endpoint server --boot-without-server on",
+        NO_LOSS,
       ),
       standalone(
         "Without that node, clients lose the Kubernetes API, and workers boot only with discovery. Use a VIP or a load balancer.",
+        NO_LOSS,
       ),
     ],
   },
@@ -68,6 +75,7 @@ export const IndependenceReason = defineReasons({
       description:
         "Let new control planes finish their installation. `explain` names any other cause.",
       command: "batuta ctl explain cluster <cluster>",
+      loss: NO_LOSS,
     }],
   },
   EndpointNotVerified: {
@@ -75,7 +83,12 @@ export const IndependenceReason = defineReasons({
     message: (host: string, why: string) => `the server cannot verify the endpoint ${host}: ${why}`,
     description:
       "The server cannot tell which control planes a DNS name or an external load balancer leads to, or whether disconnected ones still exist.",
-    remedies: ["Check that the endpoint works while the server and any one control plane are off."],
+    remedies: [
+      step(
+        "Check that the endpoint works while the server and any one control plane are off.",
+        NO_LOSS,
+      ),
+    ],
   },
   RunningConfigUnknown: {
     severity: "actionRequired",
@@ -84,6 +97,7 @@ export const IndependenceReason = defineReasons({
     remedies: [{
       description: "Add the change to a config patch, or undo it. `explain` names its settings.",
       command: "batuta ctl explain <machine>",
+      loss: IF_UNDONE,
     }],
   },
   BootWaitsForTime: {
@@ -95,9 +109,11 @@ export const IndependenceReason = defineReasons({
       run(
         "Limit the wait; nothing reboots. If a patch sets `bootTimeout`, shorten it there.",
         "batuta ctl cluster set <cluster> --boot-without-server on",
+        NO_LOSS,
       ),
       standalone(
         "If the nodes have battery-backed clocks, set bootTimeout in machine.time or TimeSyncConfig, for example to 2m.",
+        NO_LOSS,
       ),
     ],
   },
@@ -106,7 +122,10 @@ export const IndependenceReason = defineReasons({
     message: (volumes: string) => `only the server's KMS unlocks ${volumes}`,
     description: "Every key slot of an encrypted volume is sealed by the server.",
     remedies: [
-      'Patch in a second key slot, such as `keys: [{slot: 1, tpm: {}}]`; see "Boot without the server" in the manual\'s page on disk encryption.',
+      step(
+        'Patch in a second key slot, such as `keys: [{slot: 1, tpm: {}}]`; see "Boot without the server" in the manual\'s page on disk encryption.',
+        NO_LOSS,
+      ),
     ],
   },
   DiskKeyNotStored: {
@@ -130,7 +149,10 @@ export const IndependenceReason = defineReasons({
     description:
       "A registry mirror has no other endpoint than the server, and no fallback to the registry.",
     remedies: [
-      "Name a second mirror beside the server's, in `site.registryMirrors` or in a patch.",
+      step(
+        "Name a second mirror beside the server's, in `site.registryMirrors` or in a patch.",
+        NO_LOSS,
+      ),
     ],
   },
   ClockUnconfirmed: {
@@ -140,7 +162,10 @@ export const IndependenceReason = defineReasons({
     description:
       "The machine runs on its own clock, although Talos reports it as synchronized. A clock that drifts or was reset breaks certificates and etcd.",
     remedies: [
-      "Make a time server reachable, or name another in `site.timeServers` or in a patch. The server checks again every five minutes.",
+      step(
+        "Make a time server reachable, or name another in `site.timeServers` or in a patch. The server checks again every five minutes.",
+        NO_LOSS,
+      ),
     ],
   },
 });

@@ -5,7 +5,8 @@
 import { defineReasons } from "../../lib/base/reason.ts";
 import { ctl } from "../../lib/base/shell.ts";
 import { Fitted } from "./fitted_remedies.ts";
-import { READMIT } from "./advice.ts";
+import { READMIT, step } from "./advice.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 /** Reasons of join refusals. */
 export const JoinReason = defineReasons({
@@ -13,15 +14,20 @@ export const JoinReason = defineReasons({
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "The machine has no join token, or one that this server never issued.",
-    remedies: ["Boot the machine with boot media or kernel arguments from this server."],
+    remedies: [
+      step("Boot the machine with boot media or kernel arguments from this server.", NO_LOSS),
+    ],
   },
   JoinHandshakeFailed: {
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "A machine reached the join port, but did not complete the TLS handshake.",
     remedies: [
-      "Boot the machine with boot media, kernel arguments or a join configuration from this server, which have its CA. " +
-      "Talos needs version 1.8, and keeps only the last partial configuration, so user data needs the CA too.",
+      step(
+        "Boot the machine with boot media, kernel arguments or a join configuration from this server, which have its CA. " +
+          "Talos needs version 1.8, and keeps only the last partial configuration, so user data needs the CA too.",
+        NO_LOSS,
+      ),
     ],
   },
   JoinTokenNoLongerValid: {
@@ -29,8 +35,11 @@ export const JoinReason = defineReasons({
     message: (detail: string) => detail,
     description: "The join token is revoked, expired, deleted, used up or for other machines.",
     remedies: [
-      "Make the join token valid again (it is revoked, expired or otherwise unusable), or boot the machine with another token. " +
-      "The machine retries automatically.",
+      step(
+        "Make the join token valid again (it is revoked, expired or otherwise unusable), or boot the machine with another token. " +
+          "The machine retries automatically.",
+        NO_LOSS,
+      ),
     ],
   },
   MachineRevoked: {
@@ -70,7 +79,7 @@ export const JoinReason = defineReasons({
         : "another machine with this UUID is connected") +
       `: if both are yours, give one ${ownUuid(id)}`,
     description: "Another machine with the same UUID is connected.",
-    remedies: ["If both machines are yours, give one of them its own UUID."],
+    remedies: [step("If both machines are yours, give one of them its own UUID.", NO_LOSS)],
   },
   MachineReturned: {
     severity: "actionRequired",
@@ -103,13 +112,13 @@ export const JoinReason = defineReasons({
     severity: "actionRequired",
     message: (id: string) => otherHardware(id, readmit(id)),
     description: "The UUID is registered to a machine with other MAC addresses.",
-    remedies: ["If there are two machines, give this one its own UUID.", READMIT],
+    remedies: [step("If there are two machines, give this one its own UUID.", NO_LOSS), READMIT],
   },
   HardwareChanged: {
     severity: "blocked",
     message: (id: string) => otherHardware(id, afterGracePeriod(id)),
     description: "The UUID is registered to an unused machine with other MAC addresses.",
-    remedies: ["If there are two machines, give this one its own UUID.", READMIT],
+    remedies: [step("If there are two machines, give this one its own UUID.", NO_LOSS), READMIT],
   },
   NodeTokenMismatch: {
     severity: "actionRequired",

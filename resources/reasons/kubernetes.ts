@@ -3,6 +3,9 @@
 /** Why objects in a Kubernetes cluster differ from their desired state. @module */
 
 import { defineReasons } from "../../lib/base/reason.ts";
+import { step } from "./advice.ts";
+import { IF_UNDONE, MANIFEST_EDITS } from "./losses.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 /** Reasons about manifests, nodes and exposed services. */
 export const KubernetesReason = defineReasons({
@@ -10,7 +13,7 @@ export const KubernetesReason = defineReasons({
     severity: "actionRequired",
     message: (error: string) => error,
     description: "A manifest group is invalid, or Kubernetes rejected some of its objects.",
-    remedies: ["Fix the manifests. Batuta retries automatically."],
+    remedies: [step("Fix the manifests. Batuta retries automatically.", NO_LOSS)],
   },
   CniChangeInTest: {
     severity: "progress",
@@ -25,7 +28,10 @@ export const KubernetesReason = defineReasons({
       `the change of the CNI has failed, and is not rolled back: ${failure}`,
     description: "The pod network worked before a change of the CNI's manifests, and does not now.",
     remedies: [
-      "Correct the manifest group, or undo its change. If you meant a probe to fail, skip the probe.",
+      step(
+        "Correct the manifest group, or undo its change. If you meant a probe to fail, skip the probe.",
+        IF_UNDONE,
+      ),
     ],
   },
   HelmHookRunning: {
@@ -39,15 +45,23 @@ export const KubernetesReason = defineReasons({
     message: (error: string) => error,
     description: "The Job or Pod of a Helm hook has failed, and its manifest group has stopped.",
     remedies: [
-      "Read the hook's log. Then change the manifests, or set the group's annotation " +
-      "batuta.altlinux.org/retry-hooks to a new value.",
+      step(
+        "Read the hook's log. Then change the manifests, or set the group's annotation " +
+          "batuta.altlinux.org/retry-hooks to a new value.",
+        NO_LOSS,
+      ),
     ],
   },
   ManifestsDryRun: {
     severity: "blocked",
     message: (objects: string, details: string) => `dry run, ${objects} would change: ${details}`,
     description: "The manifest group is in dry-run mode, so its changes are not applied.",
-    remedies: ["Review the manifest changes, then turn off the dry run."],
+    remedies: [
+      step("Review the manifest changes, then turn off the dry run.", {
+        loss: "change",
+        loses: "the objects that the dry run lists as changed or deleted",
+      }),
+    ],
   },
   ManifestsReleased: {
     severity: "blocked",
@@ -55,7 +69,10 @@ export const KubernetesReason = defineReasons({
     description:
       "Another tool, such as Flux, Argo CD or Helm, has taken over objects of a manifest group.",
     remedies: [
-      'Remove the objects from the group; they stay in the cluster. To take them back, annotate the group with batuta.altlinux.org/overwrite: "true".',
+      step(
+        'Remove the objects from the group; they stay in the cluster. To take them back, annotate the group with batuta.altlinux.org/overwrite: "true".',
+        { loss: "change", loses: "the other tool's changes to the objects, if you take them back" },
+      ),
     ],
   },
   ManifestsBeingDeleted: {
@@ -69,7 +86,7 @@ export const KubernetesReason = defineReasons({
     message: (node: string, keys: string) =>
       `node "${node}" already has another value for these labels or taints: ${keys}`,
     description: "The server does not overwrite a label or taint that somebody else has set.",
-    remedies: ["Remove it from the Node with kubectl, or from the config patch."],
+    remedies: [step("Remove it from the Node with kubectl, or from the config patch.", NO_LOSS)],
   },
   BootstrapManifestsOutOfSync: {
     severity: "blocked",
@@ -79,6 +96,7 @@ export const KubernetesReason = defineReasons({
     remedies: [{
       description: "Review the differences in the bootstrap manifests and apply them.",
       command: "batuta ctl cluster manifests <cluster>",
+      loss: MANIFEST_EDITS,
     }],
   },
   DisabledAddonsRunning: {
@@ -91,6 +109,10 @@ export const KubernetesReason = defineReasons({
       description:
         "When their replacement is ready, apply the bootstrap manifests or delete the DaemonSets.",
       command: "batuta ctl cluster manifests <cluster>",
+      loss: {
+        loss: "availability",
+        loses: "the pods of those add-ons, and their traffic if the replacement does not work",
+      },
     }],
   },
   BootstrapManifestsUnknown: {
@@ -113,7 +135,10 @@ export const KubernetesReason = defineReasons({
       "with 512 KiB of annotations",
     description: "The cluster exceeds the limit on exposed services.",
     remedies: [
-      "Expose fewer Services through Batuta's proxy, or make their icon annotations smaller.",
+      step(
+        "Expose fewer Services through Batuta's proxy, or make their icon annotations smaller.",
+        NO_LOSS,
+      ),
     ],
   },
   DiscoveryCleanupPending: {

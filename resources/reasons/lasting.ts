@@ -5,6 +5,8 @@
 import { defineReasons } from "../../lib/base/reason.ts";
 import { Fitted } from "./fitted_remedies.ts";
 import { FREE_DISK, otherwise } from "./advice.ts";
+import { ONE_REBOOT } from "./losses.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 /** A machine that is not ready is a symptom of these problems, and has no remedies of its own. */
 const IF_DOWN = [Fitted.undoSuspects, Fitted.repairMachines] as const;
@@ -25,6 +27,7 @@ export const LastingReason = defineReasons({
     remedies: [{
       description: "Fix the cause that the message names.",
       command: "talosctl --nodes <name> get diagnostics -o yaml",
+      loss: NO_LOSS,
     }],
   },
   VolumeFailed: {
@@ -35,6 +38,7 @@ export const LastingReason = defineReasons({
       description:
         "Check the disk, or correct the volume's disk selector or keys in its config patch.",
       command: "batuta ctl machine logs <machine>",
+      loss: NO_LOSS,
     }, ...IF_DOWN],
   },
   BootWaitsForService: {
@@ -47,6 +51,7 @@ export const LastingReason = defineReasons({
         "Give the service its ExtensionServiceConfig in a config patch, or the device or " +
         "kernel module that it waits for. Or remove the extension.",
       command: "batuta ctl machine logs <machine>",
+      loss: NO_LOSS,
     }],
   },
   VarFillingUp: {
@@ -77,6 +82,7 @@ export const LastingReason = defineReasons({
       otherwise(
         "Remove machine.install.image from the config patches, if one has it, and upgrade " +
           "the machine with `ctl cluster upgrade --retry`.",
+        ONE_REBOOT,
         "batuta ctl patch list --cluster <cluster>",
       ),
     ],
@@ -91,6 +97,7 @@ export const LastingReason = defineReasons({
         "the cooling. The BMC's event log says which. If the kernel log ends with a panic, fix that.",
       command: "batuta ctl machine logs <machine>",
       action: "fixHardware",
+      loss: NO_LOSS,
     }, Fitted.replaceUnstable],
   },
   ConnectionUnstable: {
@@ -103,6 +110,7 @@ export const LastingReason = defineReasons({
         "switch port and the uplink, and look for a second host with the same address.",
       command: "batuta ctl machine logs <machine>",
       action: "restoreNetwork",
+      loss: NO_LOSS,
     }],
   },
 });

@@ -4,7 +4,9 @@
 
 import { defineReasons } from "../../lib/base/reason.ts";
 import { Fitted } from "./fitted_remedies.ts";
-import { FIX_COMPONENT, otherwise, standalone } from "./advice.ts";
+import { FIX_COMPONENT, otherwise, standalone, step } from "./advice.ts";
+import { IF_UNDONE } from "./losses.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 /** Reasons about the connection and the boot stage of a machine. */
 export const MachineReason = defineReasons({
@@ -17,6 +19,7 @@ export const MachineReason = defineReasons({
       Fitted.continueReplacement,
       otherwise(
         "Check the machine's power and network. If another tool has replaced its configuration, repeat `ctl cluster adopt`.",
+        NO_LOSS,
       ),
     ],
   },
@@ -27,7 +30,7 @@ export const MachineReason = defineReasons({
     remedies: [
       Fitted.repairMachines,
       Fitted.continueReplacement,
-      otherwise("Power on the machine when it is needed."),
+      otherwise("Power on the machine when it is needed.", NO_LOSS),
     ],
   },
   MachineOutOfService: {
@@ -44,6 +47,7 @@ export const MachineReason = defineReasons({
     remedies: [{
       description: "Boot the machine from this server's boot media, or correct the machine's UUID.",
       command: "batuta ctl machine list",
+      loss: NO_LOSS,
     }],
   },
   MachineRebooting: {
@@ -77,7 +81,7 @@ export const MachineReason = defineReasons({
       Fitted.repairMachines,
       Fitted.continueReplacement,
       FIX_COMPONENT,
-      standalone('If this lasts, read "talosctl dmesg" and "talosctl services".'),
+      standalone('If this lasts, read "talosctl dmesg" and "talosctl services".', NO_LOSS),
     ],
   },
   CNIMissing: {
@@ -86,8 +90,11 @@ export const MachineReason = defineReasons({
     description: "Flannel is turned off, the kubelet reports that it has no network plugin, and " +
       "no DaemonSet besides kube-proxy has a pod on the node.",
     remedies: [
-      "Install a CNI such as Cilium from its manifests with `batuta ctl cluster set " +
-      "CLUSTER --cni FILE`, or delete the config patch that turns Flannel off.",
+      step(
+        "Install a CNI such as Cilium from its manifests with `batuta ctl cluster set " +
+          "CLUSTER --cni FILE`, or delete the config patch that turns Flannel off.",
+        NO_LOSS,
+      ),
     ],
   },
   CNIFailing: {
@@ -96,8 +103,11 @@ export const MachineReason = defineReasons({
     description: "The kubelet reports that it has no network plugin, and a container of the " +
       "CNI's pod on the node crashes or cannot start.",
     remedies: [
-      "Read the container's log with `kubectl logs`, and correct the CNI's manifests with " +
-      "`batuta ctl cluster set CLUSTER --cni FILE`.",
+      step(
+        "Read the container's log with `kubectl logs`, and correct the CNI's manifests with " +
+          "`batuta ctl cluster set CLUSTER --cni FILE`.",
+        NO_LOSS,
+      ),
     ],
   },
   ChangePending: {
@@ -116,6 +126,7 @@ export const MachineReason = defineReasons({
     remedies: [{
       description: "Fix the cause that the error names, then resume or undo the upgrade.",
       command: "batuta ctl machine logs <machine>",
+      loss: IF_UNDONE,
     }],
   },
   MachineCredentialsMismatch: {
@@ -129,6 +140,7 @@ export const MachineReason = defineReasons({
         "the server recognizes the member; if it runs another cluster, adopt that cluster. " +
         "Keep its disk as it is: it may hold etcd or data.",
       command: "batuta ctl get joinrefusals",
+      loss: { loss: "availability", loses: "its pods, if you reboot it" },
     }],
   },
   TalosAPIUnreachable: {

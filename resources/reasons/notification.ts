@@ -3,6 +3,8 @@
 /** Why a notification target receives nothing. @module */
 
 import { defineReasons } from "../../lib/base/reason.ts";
+import { step } from "./advice.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 /** Reasons of notification targets. */
 export const NotificationReason = defineReasons({
@@ -10,12 +12,16 @@ export const NotificationReason = defineReasons({
     severity: "blocked",
     message: (problem: string) => problem,
     description: "The target's secret is missing, or does not fit its type. Messages are queued.",
-    remedies: ["Set the secret with `ctl secret set`, or correct the NotificationTarget."],
+    remedies: [
+      step("Set the secret with `ctl secret set`, or correct the NotificationTarget.", NO_LOSS),
+    ],
   },
   NotificationDeliveryFailed: {
     severity: "blocked",
     message: (error: string) => error,
     description: "The last attempt to send to the target failed. Messages are queued and retried.",
-    remedies: ["Correct the receiver or the target, and run `ctl notification test NAME`."],
+    remedies: [
+      step("Correct the receiver or the target, and run `ctl notification test NAME`.", NO_LOSS),
+    ],
   },
 });

@@ -4,7 +4,9 @@
 
 import { defineReasons } from "../../lib/base/reason.ts";
 import { Fitted } from "./fitted_remedies.ts";
-import { FIX_COMPONENT, otherwise } from "./advice.ts";
+import { FIX_COMPONENT, otherwise, step } from "./advice.ts";
+import { IF_REMOVED } from "./losses.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 /** Reasons of operations on a whole cluster or machine set. */
 export const OperationReason = defineReasons({
@@ -34,6 +36,7 @@ export const OperationReason = defineReasons({
       description:
         "Boot another machine of the machine class from the boot media, or check the class's provider.",
       action: "addMachine",
+      loss: NO_LOSS,
     }, {
       description: "Shrink the machine set.",
       loss: { loss: "change", loses: "the larger size" },
@@ -64,7 +67,7 @@ export const OperationReason = defineReasons({
       "machines blocks the next step of auto-repair.",
     remedies: [
       Fitted.liftHold,
-      otherwise("End the wait that the message names, or repair the machine yourself."),
+      otherwise("End the wait that the message names, or repair the machine yourself.", NO_LOSS),
     ],
   },
   RepairAbandoned: {
@@ -88,7 +91,7 @@ export const OperationReason = defineReasons({
       Fitted.undoSuspects,
       Fitted.repairMachines,
       Fitted.resumeMachines,
-      otherwise("Fix the error of the machine, or remove it from the cluster."),
+      otherwise("Fix the error of the machine, or remove it from the cluster.", IF_REMOVED),
     ],
   },
   PodRestartStalled: {
@@ -97,7 +100,10 @@ export const OperationReason = defineReasons({
     description:
       "A Kubernetes CA rotation cannot restart a system pod, or its node fails a check afterwards.",
     remedies: [
-      "Fix or delete the pod. Until then, the remaining nodes see no change of a Service.",
+      step("Fix or delete the pod. Until then, the remaining nodes see no change of a Service.", {
+        loss: "availability",
+        loses: "the pod, if you delete it",
+      }),
     ],
   },
   PodsPredateCA: {
@@ -108,6 +114,7 @@ export const OperationReason = defineReasons({
     remedies: [{
       description: "Restart the pods that call the Kubernetes API.",
       command: "batuta ctl get podrestartstatuses <cluster> -o yaml",
+      loss: { loss: "availability", loses: "those pods, while they restart" },
     }],
   },
   KubernetesUpgradeInProgress: {
@@ -126,7 +133,7 @@ export const OperationReason = defineReasons({
       Fitted.undoSuspects,
       Fitted.repairMachines,
       Fitted.resumeMachines,
-      otherwise("Let the operation that the message names finish."),
+      otherwise("Let the operation that the message names finish.", NO_LOSS),
     ],
   },
   KubernetesUpgradeFailed: {
@@ -137,7 +144,7 @@ export const OperationReason = defineReasons({
     remedies: [
       Fitted.repairRegistry,
       Fitted.undoKubernetes,
-      otherwise("Fix the cause that the error names."),
+      otherwise("Fix the cause that the error names.", NO_LOSS),
     ],
   },
   ImagePullRetrying: {

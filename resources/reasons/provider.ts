@@ -4,6 +4,8 @@
 
 import { defineReasons } from "../../lib/base/reason.ts";
 import { ctl } from "../../lib/base/shell.ts";
+import { step } from "./advice.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 /** Reasons about infrastructure providers. */
 export const ProviderReason = defineReasons({
@@ -12,19 +14,23 @@ export const ProviderReason = defineReasons({
     message: (provider: string, error: string) =>
       `provider "${provider}" is not connected${lastError(error)}`,
     description: "The infrastructure provider sends no heartbeat.",
-    remedies: ["Check that the provider is running and that its key has not expired."],
+    remedies: [
+      step("Check that the provider is running and that its key has not expired.", NO_LOSS),
+    ],
   },
   ProviderNeverConnected: {
     severity: "blocked",
     message: (provider: string) => `provider "${provider}" has never connected`,
     description: "The infrastructure provider is registered but has not called the server.",
-    remedies: ["Create a key with `batuta ctl provider key` and start the provider with it."],
+    remedies: [
+      step("Create a key with `batuta ctl provider key` and start the provider with it.", NO_LOSS),
+    ],
   },
   ProviderError: {
     severity: "blocked",
     message: (provider: string, error: string) => `provider "${provider}" reports: ${error}`,
     description: "The infrastructure provider reports an error.",
-    remedies: ["Read the provider's log. The provider retries by itself."],
+    remedies: [step("Read the provider's log. The provider retries by itself.", NO_LOSS)],
   },
   ProviderLacksJoinCa: {
     severity: "actionRequired",
@@ -32,15 +38,23 @@ export const ProviderReason = defineReasons({
     description:
       "The provider reports a release that does not pass on the built-in join CA, so its machines cannot join with TLS.",
     remedies: [
-      "Run `batuta ctl provider set ID --join-transport plaintext`. Its new machines then send their tokens unencrypted.",
-      "If the provider was built with Omni's SDK 1.14 or later, select `tls` instead.",
+      step(
+        "Run `batuta ctl provider set ID --join-transport plaintext`. Its new machines then send their tokens unencrypted.",
+        { loss: "protection", loses: "the encryption of the join tokens of its new machines" },
+      ),
+      step(
+        "If the provider was built with Omni's SDK 1.14 or later, select `tls` instead.",
+        NO_LOSS,
+      ),
     ],
   },
   ProviderNotFound: {
     severity: "actionRequired",
     message: (provider: string) => `provider "${provider}" is removed or not configured`,
     description: "A machine class names an infrastructure provider that the server does not have.",
-    remedies: ["Register the provider, or name another provider in the machine class."],
+    remedies: [
+      step("Register the provider, or name another provider in the machine class.", NO_LOSS),
+    ],
   },
   ProviderBeingRemoved: {
     severity: "progress",
@@ -114,7 +128,7 @@ export const ProviderReason = defineReasons({
     severity: "blocked",
     message: "the machine is cordoned at its bare-metal provider, so no cluster may take it",
     description: "An operator cordoned the bare-metal machine, so no cluster may take it.",
-    remedies: ["Uncordon the machine with `batuta ctl provider uncordon`."],
+    remedies: [step("Uncordon the machine with `batuta ctl provider uncordon`.", NO_LOSS)],
   },
   WaitingForProviderWipe: {
     severity: "progress",

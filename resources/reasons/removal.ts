@@ -6,6 +6,7 @@ import { defineReasons } from "../../lib/base/reason.ts";
 import { Fitted } from "./fitted_remedies.ts";
 import { FIX_REFUSAL, otherwise, RELAX_BUDGET } from "./advice.ts";
 import { sh } from "../../lib/base/shell.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 /** Reasons of drains and removals. */
 export const RemovalReason = defineReasons({
@@ -60,7 +61,11 @@ export const RemovalReason = defineReasons({
     severity: "blocked",
     message: (detail: string) => detail,
     description: "A machine that the removal needs is unreachable.",
-    remedies: [Fitted.powerOn, Fitted.releaseLeaving, otherwise("Do what the message says.")],
+    remedies: [
+      Fitted.powerOn,
+      Fitted.releaseLeaving,
+      otherwise("Do what the message says.", NO_LOSS),
+    ],
   },
   MachineCannotRejoin: {
     severity: "actionRequired",
@@ -99,7 +104,10 @@ export const RemovalReason = defineReasons({
       Fitted.powerOn,
       Fitted.restart,
       Fitted.releaseLeaving,
-      otherwise("Restart the machine at its console."),
+      otherwise("Restart the machine at its console.", {
+        loss: "disk",
+        loses: "the data of the machine that is being removed, whose wipe continues",
+      }),
     ],
   },
 });

@@ -3,6 +3,8 @@
 /** Why a resource does not exist or is not deleted; found by `ctl explain`. @module */
 
 import { defineReasons } from "../../lib/base/reason.ts";
+import { step } from "./advice.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 /** Reasons about any resource. */
 export const ResourceReason = defineReasons({
@@ -10,7 +12,7 @@ export const ResourceReason = defineReasons({
     severity: "actionRequired",
     message: (resource: string) => `${resource} does not exist`,
     description: "The resource, or the resource that it is derived from, does not exist.",
-    remedies: ["Check the name, or create the resource."],
+    remedies: [step("Check the name, or create the resource.", NO_LOSS)],
   },
   ResourcePending: {
     severity: "progress",
@@ -23,6 +25,11 @@ export const ResourceReason = defineReasons({
     message: (finalizer: string) =>
       `the deletion waits for finalizer "${finalizer}", which belongs to another program`,
     description: "The resource has a finalizer that no controller of this server added.",
-    remedies: ["Start the program that added the finalizer, or remove the finalizer."],
+    remedies: [
+      step("Start the program that added the finalizer, or remove the finalizer.", {
+        loss: "protection",
+        loses: "that program's cleanup, if you remove the finalizer",
+      }),
+    ],
   },
 });

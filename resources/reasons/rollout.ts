@@ -6,7 +6,9 @@ import { about, defineReasons } from "../../lib/base/reason.ts";
 import { listedNames } from "../../lib/base/words.ts";
 import { describeLock } from "../maintenance/skips.ts";
 import { Fitted } from "./fitted_remedies.ts";
-import { lifting, otherwise, RETRY_PATCHES, run } from "./advice.ts";
+import { lifting, otherwise, RETRY_PATCHES, run, step } from "./advice.ts";
+import { IF_UNDONE } from "./losses.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 const AFTER_BASELINE = "within three minutes, whatever the probes find. If the Kubernetes API is " +
   "down because a control plane is being rebooted, the probes first wait for that machine.";
@@ -91,7 +93,10 @@ export const RolloutReason = defineReasons({
     severity: "blocked",
     message: (note: string = "") => `the machine is ${describeLock(note)}`,
     description: "An operator locked the machine, so rollouts and upgrades skip it.",
-    remedies: [Fitted.resumeMachines, otherwise("Unlock the machine when it may be changed.")],
+    remedies: [
+      Fitted.resumeMachines,
+      otherwise("Unlock the machine when it may be changed.", lifting("its lock")),
+    ],
   },
   WaitingForRestoreCheck: {
     severity: "blocked",
@@ -102,6 +107,7 @@ export const RolloutReason = defineReasons({
       Fitted.releaseLeaving,
       otherwise(
         "Wait until the server has read the machine. The RestoreCheck shows any error.",
+        NO_LOSS,
         "batuta ctl get restorechecks <cluster> -o yaml",
       ),
     ],
@@ -133,7 +139,7 @@ export const RolloutReason = defineReasons({
     message: (settings: string, canary: string, cause: string) =>
       about({ message: `the change of ${settings} has failed on ${canary}: ${cause}` }, [canary]),
     description: "A change has broken another machine, so this machine does not get it.",
-    remedies: [Fitted.repairCanary, otherwise("Fix or undo the change.")],
+    remedies: [Fitted.repairCanary, otherwise("Fix or undo the change.", IF_UNDONE)],
   },
   WaitingForRebootBaseline: {
     severity: "progress",
@@ -165,6 +171,7 @@ export const RolloutReason = defineReasons({
       Fitted.repairAfterGate,
       otherwise(
         "Fix or undo the change; this machine gets the correction first.",
+        IF_UNDONE,
         "batuta ctl machine logs <machine>",
       ),
     ],
@@ -204,7 +211,7 @@ export const RolloutReason = defineReasons({
       "the health gate. A deployment or an outage looks the same, so Batuta undoes nothing.",
     remedies: [
       Fitted.undoBlockingPatches,
-      otherwise("Look for the cause, and undo the patch if it is to blame."),
+      otherwise("Look for the cause, and undo the patch if it is to blame.", IF_UNDONE),
     ],
   },
   UpgradeSuspected: {
@@ -219,6 +226,7 @@ export const RolloutReason = defineReasons({
       description:
         "Repair the application, or adapt it to the upgrade. Kubernetes cannot return to an earlier minor version.",
       action: "fixWorkload",
+      loss: NO_LOSS,
     }, Fitted.undoFinishedUpgrade],
   },
   RollbackDidNotHeal: {
@@ -229,10 +237,11 @@ export const RolloutReason = defineReasons({
       } has not shown that as the cause, so the machine gets the change again`,
     description:
       "Only release 0.5.0 reports this. It began to roll a config patch back on one machine. The fault remained, ended before the rollback, or left the node with its workload.",
-    remedies: [
+    remedies: [step(
       "Look for another cause. If the patch is the cause after all, undo it. This " +
-      "report blocks nothing, and ends by itself.",
-    ],
+        "report blocks nothing, and ends by itself.",
+      IF_UNDONE,
+    )],
   },
   PatchHeld: {
     severity: "blocked",
@@ -272,7 +281,7 @@ export const RolloutReason = defineReasons({
       Fitted.endDrains,
       Fitted.undoSuspects,
       Fitted.repairMachines,
-      otherwise("Fix or undo the change."),
+      otherwise("Fix or undo the change.", IF_UNDONE),
     ],
   },
   LastHealthyApiServer: {
@@ -286,7 +295,7 @@ export const RolloutReason = defineReasons({
     description: "A rollout does not disrupt the last API server while the others are broken.",
     remedies: [
       Fitted.repairControlPlanes,
-      otherwise("Fix the control planes whose API server is down."),
+      otherwise("Fix the control planes whose API server is down.", NO_LOSS),
     ],
   },
   ProgressDeadlineExceeded: {
@@ -300,6 +309,7 @@ export const RolloutReason = defineReasons({
       Fitted.endOverdue,
       otherwise(
         "End the cause of the wait. If the operation is only slow, raise the cluster setting progress-deadline.",
+        NO_LOSS,
         "batuta ctl cluster status <cluster>",
       ),
     ],

@@ -3,13 +3,15 @@
 /** Why the server has lost contact with machines that may have no fault of their own. @module */
 
 import { codesOf, defineReasons, type Reason } from "../../lib/base/reason.ts";
-import { RENEW_CERTIFICATE } from "./advice.ts";
+import { RENEW_CERTIFICATE, step } from "./advice.ts";
 import { Fitted } from "./fitted_remedies.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 const RESTORE_NETWORK = {
   description: "Restore the network between the server and the machines: check both uplinks, and " +
     "that firewalls let WireGuard's UDP port through. Reboot nothing that still answers on its own network.",
   action: "restoreNetwork",
+  loss: NO_LOSS,
 } as const;
 
 /** The order is that of suspicion: an earlier fault can cause a later one. */
@@ -20,8 +22,14 @@ export const ServerReason = defineReasons({
     description: "The clocks differ by more than 5 minutes, so the server and its clusters may " +
       "reject each other's certificates. The workloads are not affected.",
     remedies: [
-      "Correct the clock of the server's host, for example with `timedatectl set-ntp true`. The server needs no restart.",
-      "If `date -u` on that host is right, give the machines a time server that works.",
+      step(
+        "Correct the clock of the server's host, for example with `timedatectl set-ntp true`. The server needs no restart.",
+        NO_LOSS,
+      ),
+      step(
+        "If `date -u` on that host is right, give the machines a time server that works.",
+        NO_LOSS,
+      ),
     ],
   },
   WireGuardUnreachable: {
@@ -31,9 +39,18 @@ export const ServerReason = defineReasons({
     description: "A machine has joined, so it runs, but no WireGuard handshake has followed. " +
       "A firewall drops UDP, or `wireguard.advertisedEndpoint` is wrong.",
     remedies: [
-      "Open the UDP port in every firewall between the machines and the server. The machines need no reboot.",
-      "Correct `wireguard.advertisedEndpoint`, if the machines cannot reach that address, and restart the server.",
-      "If their network allows no UDP, boot the machines from media that use WireGuard over gRPC.",
+      step(
+        "Open the UDP port in every firewall between the machines and the server. The machines need no reboot.",
+        NO_LOSS,
+      ),
+      step(
+        "Correct `wireguard.advertisedEndpoint`, if the machines cannot reach that address, and restart the server.",
+        NO_LOSS,
+      ),
+      step(
+        "If their network allows no UDP, boot the machines from media that use WireGuard over gRPC.",
+        NO_LOSS,
+      ),
     ],
   },
   ServerNameNotResolved: {
@@ -42,8 +59,14 @@ export const ServerReason = defineReasons({
     description: "The server has resolved the name that machines join it by, and no longer can. " +
       "Tunnels stay up, but a machine that reboots may not return, so rollouts and auto-repair wait.",
     remedies: [
-      "Restore the DNS record, or the DNS server and the way to it. Reboot no machine before that.",
-      "If only the machines need to know the name, add it to /etc/hosts on the server's host.",
+      step(
+        "Restore the DNS record, or the DNS server and the way to it. Reboot no machine before that.",
+        NO_LOSS,
+      ),
+      step(
+        "If only the machines need to know the name, add it to /etc/hosts on the server's host.",
+        NO_LOSS,
+      ),
     ],
   },
   ServerCertificateExpired: {

@@ -5,7 +5,9 @@
 import { defineReasons } from "../../lib/base/reason.ts";
 import { describePause, type PauseDetails } from "./rollout.ts";
 import { Fitted } from "./fitted_remedies.ts";
-import { lifting, otherwise, run } from "./advice.ts";
+import { lifting, otherwise, run, step } from "./advice.ts";
+import { IF_UNDONE, MANIFEST_EDITS, MAY_FAIL_AGAIN } from "./losses.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 const RESUME = {
   ...Fitted.resumeStagedUpgrade,
@@ -27,7 +29,10 @@ export const StagedUpgradeReason = defineReasons({
     description:
       "The staged upgrade has no plan yet, for example because its clusters do not exist.",
     remedies: [
-      "Correct the StagedUpgradeConfig or its clusters. Batuta starts as soon as it has a plan.",
+      step(
+        "Correct the StagedUpgradeConfig or its clusters. Batuta starts as soon as it has a plan.",
+        NO_LOSS,
+      ),
     ],
   },
   StagedUpgradeSoaking: {
@@ -45,6 +50,7 @@ export const StagedUpgradeReason = defineReasons({
       description:
         "Batuta continues when the cluster is available. `ctl rollout skip CLUSTER` leaves it out.",
       command: "batuta ctl fleet status <upgrade>",
+      loss: NO_LOSS,
     }],
   },
   StagedUpgradeNeedsApproval: {
@@ -70,6 +76,10 @@ export const StagedUpgradeReason = defineReasons({
       description:
         "Run the command in the message, or leave the cluster out with `ctl rollout skip CLUSTER`.",
       command: "batuta ctl fleet status <upgrade>",
+      loss: {
+        loss: "protection",
+        loses: "the guard that the message names, if you run its command",
+      },
     }],
   },
   StagedChangeFailed: {
@@ -91,7 +101,7 @@ export const StagedUpgradeReason = defineReasons({
       (pause ? `is ${describePause(...pause)}` : "has failed in another cluster"),
     description: "The machine's cluster was in the middle of a staged upgrade when that was " +
       "paused, or failed elsewhere. No further machine gets its change.",
-    remedies: [RESUME, otherwise("Resume, undo or skip the staged upgrade.")],
+    remedies: [RESUME, otherwise("Resume, undo or skip the staged upgrade.", IF_UNDONE)],
   },
   StagedUpgradePaused: {
     severity: "blocked",
@@ -106,7 +116,7 @@ export const StagedUpgradeReason = defineReasons({
     severity: "blocked",
     message: (account: string) => `aborted by ${account}`,
     description: "A user has ended the staged upgrade. Nothing was rolled back.",
-    remedies: ["Start another staged upgrade for the remaining clusters."],
+    remedies: [step("Start another staged upgrade for the remaining clusters.", NO_LOSS)],
   },
   StagedUpgradeStopped: {
     severity: "actionRequired",
@@ -124,6 +134,7 @@ export const StagedUpgradeReason = defineReasons({
         "Fix the cause. `ctl rollout resume CLUSTER/talos` repeats a failed upgrade of the " +
         "cluster, and `ctl rollout undo CLUSTER` rolls it back.",
       command: "batuta ctl explain cluster <cluster>",
+      loss: MAY_FAIL_AGAIN,
     }],
   },
   ClusterUnhealthyAfterUpgrade: {
@@ -134,6 +145,7 @@ export const StagedUpgradeReason = defineReasons({
       description:
         "Find out whether the new version is the cause before you resume the staged upgrade.",
       command: "batuta ctl explain cluster <cluster>",
+      loss: NO_LOSS,
     }],
   },
   NoUpgradePath: {
@@ -144,6 +156,7 @@ export const StagedUpgradeReason = defineReasons({
       description:
         "Offer the missing versions in `talosVersions`, or choose other target versions.",
       command: "batuta ctl get talosversions",
+      loss: NO_LOSS,
     }],
   },
   ClusterManagedElsewhere: {
@@ -151,7 +164,7 @@ export const StagedUpgradeReason = defineReasons({
     message: (manager: string) => `outdated, but managed by ${manager}: change its versions there`,
     description: "A git source or another tool manages the cluster, and would undo a change of " +
       "its versions.",
-    remedies: ["Change the versions in the repository or the tool."],
+    remedies: [step("Change the versions in the repository or the tool.", NO_LOSS)],
   },
   EarlierUpgradeUnfinished: {
     severity: "blocked",
@@ -162,6 +175,7 @@ export const StagedUpgradeReason = defineReasons({
     remedies: [{
       description: "If that upgrade has failed, find the cause before you upgrade other clusters.",
       command: "batuta ctl explain cluster <cluster>",
+      loss: NO_LOSS,
     }],
   },
   ManifestsLeftToApply: {
@@ -172,6 +186,7 @@ export const StagedUpgradeReason = defineReasons({
     remedies: [{
       description: "Review the differences, and apply them with `ctl cluster manifests --apply`.",
       command: "batuta ctl cluster manifests <cluster>",
+      loss: MANIFEST_EDITS,
     }],
   },
   ClusterSkipped: {

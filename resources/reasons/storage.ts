@@ -3,6 +3,8 @@
 /** Problems of the server's host: its store, its disks and its CPU. @module */
 
 import { defineReasons } from "../../lib/base/reason.ts";
+import { step } from "./advice.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 /** Reasons of the server's storage and load. */
 export const StorageReason = defineReasons({
@@ -12,14 +14,19 @@ export const StorageReason = defineReasons({
     description: "Changes and new machines are refused, and running operations wait. " +
       "The tunnel, the proxies, the KMS, the load balancers and reads keep working.",
     remedies: [
-      "Fix the cause that the error names. The server continues by itself. Avoid a restart, because the state store may not open again.",
+      step(
+        "Fix the cause that the error names. The server continues by itself. Avoid a restart, because the state store may not open again.",
+        NO_LOSS,
+      ),
     ],
   },
   AuditLogNotWritable: {
     severity: "actionRequired",
     message: (error: string) => `the server cannot write its audit log: ${error}`,
     description: "Requests are still served. Their events wait in memory, up to 8 MiB.",
-    remedies: ["Free up space on the disk of audit.path. The server continues by itself."],
+    remedies: [
+      step("Free up space on the disk of audit.path. The server continues by itself.", NO_LOSS),
+    ],
   },
   DiskSpaceLow: {
     severity: "actionRequired",
@@ -27,7 +34,10 @@ export const StorageReason = defineReasons({
     description: "A disk of the server has less than 10% and less than 4 GiB free. " +
       "Below 5% and 1 GiB, the server deletes its image cache and machine logs.",
     remedies: [
-      "Free up space, or enlarge the disk. Audit events and backups are never deleted for space.",
+      step(
+        "Free up space, or enlarge the disk. Audit events and backups are never deleted for space.",
+        NO_LOSS,
+      ),
     ],
   },
   ServerOverloaded: {
@@ -36,8 +46,11 @@ export const StorageReason = defineReasons({
     description: "The server gets too little CPU time for its work. It keeps its machines, " +
       "and admits new ones slowly. Its own delay counts toward no timeout, so failures are found later.",
     remedies: [
-      "Give the server more CPU time or memory: look for a CPU limit, swapping and other programs. Or move clusters to another server. " +
-      "Do not restart it: reconnecting adds work.",
+      step(
+        "Give the server more CPU time or memory: look for a CPU limit, swapping and other programs. Or move clusters to another server. " +
+          "Do not restart it: reconnecting adds work.",
+        NO_LOSS,
+      ),
     ],
   },
 });

@@ -4,7 +4,9 @@
 
 import { defineReasons } from "../../lib/base/reason.ts";
 import { Fitted } from "./fitted_remedies.ts";
-import { FIX_HEALTH_CHECK, otherwise } from "./advice.ts";
+import { FIX_HEALTH_CHECK, otherwise, step } from "./advice.ts";
+import { IF_REMOVED } from "./losses.ts";
+import { NO_LOSS } from "./remedy.ts";
 
 /** Reasons of Talos upgrades. */
 export const UpgradeReason = defineReasons({
@@ -35,7 +37,7 @@ export const UpgradeReason = defineReasons({
       Fitted.endDrains,
       Fitted.undoSuspects,
       Fitted.repairMachines,
-      otherwise("Bring the unreachable machine back, or remove it from the cluster."),
+      otherwise("Bring the unreachable machine back, or remove it from the cluster.", IF_REMOVED),
     ],
   },
   UpgradeCheckFailed: {
@@ -52,7 +54,7 @@ export const UpgradeReason = defineReasons({
     remedies: [
       Fitted.addThirdControlPlane,
       Fitted.undoTalos,
-      otherwise("Remove the cause that the message names."),
+      otherwise("Remove the cause that the message names.", NO_LOSS),
     ],
   },
   InstallerPullFailed: {
@@ -64,6 +66,7 @@ export const UpgradeReason = defineReasons({
         "Make the installer image available: check that it exists, and that the machine can reach its registry.",
       command: "batuta ctl machine logs <machine>",
       action: "fixRegistry",
+      loss: NO_LOSS,
     }, Fitted.undoTalos],
   },
   EtcdDowngradeFailed: {
@@ -73,7 +76,10 @@ export const UpgradeReason = defineReasons({
       "The target Talos version ships an older etcd, and etcd has not migrated its data " +
       "within 2 minutes. The machine's system is unchanged.",
     remedies: [
-      "Make all etcd members healthy, or set the newer Talos version again to cancel the downgrade.",
+      step(
+        "Make all etcd members healthy, or set the newer Talos version again to cancel the downgrade.",
+        { loss: "change", loses: "the downgrade, if you cancel it" },
+      ),
     ],
   },
   TalosUpgradeStalled: {
@@ -84,7 +90,7 @@ export const UpgradeReason = defineReasons({
     remedies: [
       Fitted.restart,
       Fitted.repairMachines,
-      otherwise("Check the machine's console.", "batuta ctl machine logs <machine>"),
+      otherwise("Check the machine's console.", NO_LOSS, "batuta ctl machine logs <machine>"),
     ],
   },
   TalosUpgradeFailed: {
@@ -105,7 +111,10 @@ export const UpgradeReason = defineReasons({
       "The image factory or the offline bundles cannot provide an image with the requested extensions, kernel " +
       "arguments or version.",
     remedies: [
-      "Correct the extensions, kernel arguments or version, make the image factory reachable, or import a bundle. Batuta retries every 30 seconds.",
+      step(
+        "Correct the extensions, kernel arguments or version, make the image factory reachable, or import a bundle. Batuta retries every 30 seconds.",
+        NO_LOSS,
+      ),
       Fitted.undoTalos,
     ],
   },
@@ -133,6 +142,7 @@ export const UpgradeReason = defineReasons({
       description:
         "Check the install disk, make sure that the boot media are still attached, and reboot the machine with `ctl machine reboot`.",
       command: "batuta ctl machine logs <machine>",
+      loss: NO_LOSS,
     }],
   },
   InstallationIncomplete: {
@@ -146,6 +156,7 @@ export const UpgradeReason = defineReasons({
         "Check the install disk. If the machine returns with the incomplete system, which has no data yet, reset " +
         "Talos from the menu of its boot media.",
       command: "batuta ctl machine logs <machine>",
+      loss: { loss: "disk", loses: "the incomplete system on its install disk, if you reset it" },
     }],
   },
   InstallationFailed: {
@@ -155,6 +166,7 @@ export const UpgradeReason = defineReasons({
     remedies: [{
       description: "Check the install disk, and that the machine can pull the installer image.",
       command: "batuta ctl machine logs <machine>",
+      loss: NO_LOSS,
     }],
   },
 });

@@ -7,6 +7,7 @@ import {
   RolloutChange_Kind as Kind,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
+import { EtcdRecoveryStatusSpec_Phase as RecoveryPhase } from "../../../proto/gen/batuta/recovery_pb.ts";
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
@@ -133,6 +134,14 @@ Deno.test("one of two etcd members may reboot, unless a third control plane is t
 Deno.test("a worker that is off is no symptom of a lost quorum", async () => {
   const advice = await adviceOf(new StagedCluster({ ...NO_QUORUM, "worker-1": "disconnected" }));
   deepStrictEqual(advice.map(([code]) => code), ["EtcdQuorumLost", "MachineDisconnected"]);
+});
+
+Deno.test("during a recovery, powering on a control plane that it leaves out loses /var", async () => {
+  const [problem] = await new StagedCluster({ "cp-2": "off", "cp-3": "off" })
+    .put(EtcdRecoveryStatus, "prod", { spec: { phase: RecoveryPhase.SAVING, without: [CP2, CP3] } })
+    .explain();
+  const powerOn = problem?.remedies.find(({ action }) => action === "powerOn");
+  match(powerOn?.loses ?? "", /^\/var on cp-2, cp-3/);
 });
 
 Deno.test("after a recovery, the advice is to complete the control plane", async () => {

@@ -80,13 +80,8 @@ export function regainQuorum({ reader, cluster }: Situation): Remedy[] {
 /** Brings back or replaces the control planes that a finished restore has left out. */
 export async function completeControlPlane(situation: Situation): Promise<Remedy[]> {
   const machines = situation.named.filter((machine) => !isReachable(machine));
-  const loses = `/var on ${namesOf(...machines)}, which is wiped with the old etcd data`;
   return [
-    ...powerOn({ ...situation, machines }).map((remedy): Remedy => ({
-      ...remedy,
-      loss: "disk",
-      loses,
-    })),
+    ...powerOn({ ...situation, machines }),
     ...await replaceMachines({ ...situation, machines }),
   ];
 }

@@ -4,6 +4,7 @@
 
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
+import { EtcdRecoveryStatus, isRecovering } from "../../../resources/backup/etcd_recovery.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
@@ -90,7 +91,19 @@ export function powerOn({ reader, machines }: Pick<Situation, "reader" | "machin
         "Kubernetes still gets heartbeats from there, so the pods run."
       : `Power on ${names}, or restore the network connection.` +
         (away.every(isPoweredOff) ? "" : " If only that is lost, the pods still run.");
-  return [manualRemedy(description, "powerOn", NO_LOSS, away)];
+  return [manualRemedy(description, "powerOn", lossOfReturn(reader, away), away)];
+}
+
+/** A control plane that a restore has left out is wiped when it answers again. */
+function lossOfReturn(reader: Situation["reader"], machines: readonly Row[]): Loss {
+  const wiped = machines.filter(({ id, cluster }) => {
+    const recovery = peekResource(reader, EtcdRecoveryStatus, cluster);
+    return recovery?.spec.stale.includes(id) ||
+      isRecovering(recovery) && recovery?.spec.without.includes(id);
+  });
+  if (wiped.length === 0) return NO_LOSS;
+  const loses = `/var on ${namesOf(...wiped)}, which is wiped with the old etcd data`;
+  return { loss: "disk", loses };
 }
 
 /** The stored Nodes are current only while the Kubernetes API answers, and etcd takes writes. */

@@ -7,7 +7,7 @@ import { MachineProblems } from "../../../resources/machine/machine_problems.ts"
 import { type DeclaredRemedy, FREE_DISK } from "../../../resources/reasons/advice.ts";
 import { fillIn } from "../../../resources/reasons/declared_remedies.ts";
 import { LastingReason } from "../../../resources/reasons/lasting.ts";
-import type { Remedy } from "../../../resources/reasons/remedy.ts";
+import { NO_LOSS, type Remedy } from "../../../resources/reasons/remedy.ts";
 import type { Row } from "../fleet/row.ts";
 import { namesOf, type Situation } from "./situation.ts";
 
@@ -30,6 +30,7 @@ export function restartCni(machines: readonly Row[]): Remedy {
       ? `Fix the error in the log of the CNI's pods, or undo the last change of the CNI. It fails on ${names}. If the log has no error, delete those pods to restart them.`
       : `Delete the CNI pod on ${names} to restart it. If it fails again, read its log.`,
     command: "kubectl get pods -A --field-selector spec.nodeName=<name>",
+    loss: NO_LOSS,
   });
 }
 

@@ -11,7 +11,8 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { managerOf } from "../../../resources/git_sources/managed.ts";
 import { ImagePullStatus } from "../../../resources/kubernetes/upgrade.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
-import { type DeclaredRemedy, MAY_FAIL_AGAIN } from "../../../resources/reasons/advice.ts";
+import type { DeclaredRemedy } from "../../../resources/reasons/advice.ts";
+import { MAY_FAIL_AGAIN } from "../../../resources/reasons/losses.ts";
 import {
   commandRemedy,
   type Loss,
