@@ -26,7 +26,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/git_source.proto.
  */
 export const file_batuta_git_source: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvZ2l0X3NvdXJjZS5wcm90bxIGYmF0dXRhIvABChFHaXRTb3VyY2VTZXR0aW5ncxILCgN1cmwYASABKAkSCwoDcmVmGAIgASgJEgwKBHBhdGgYAyABKAkSDwoHYWNjb3VudBgEIAEoCRIYChBpbnRlcnZhbF9zZWNvbmRzGAUgASgNEhkKEWFsbG93X2Rlc3RydWN0aXZlGAYgASgIEgoKAmNhGAcgASgJEhEKCWhvc3Rfa2V5cxgIIAMoCRIPCgdpbmNsdWRlGAkgAygJEg8KB2V4Y2x1ZGUYCiADKAkSLAoIdXBncmFkZXMYCyABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzIqcBChJHaXRVcGdyYWRlU2V0dGluZ3MSEAoIc3RyYXRlZ3kYASABKAkSDgoGY2FuYXJ5GAIgASgJEg0KBXdhdmVzGAMgAygJEgwKBHNvYWsYBCABKAkSEwoLY29uY3VycmVuY3kYBSABKA0SFAoMbWF4X2ZhaWx1cmVzGAYgASgNEhUKDWFsbF9tYW5pZmVzdHMYByABKAgSEAoIYXBwcm92YWwYCCABKAkiXgoOR2l0Q3JlZGVudGlhbHMSEAoIdXNlcm5hbWUYASABKAkSEAoIcGFzc3dvcmQYAiABKAkSFwoPc3NoX3ByaXZhdGVfa2V5GAMgASgJEg8KB2FnZV9rZXkYBCABKAkiwgMKD0dpdFNvdXJjZUNvbmZpZxILCgN1cmwYBiABKAkSCwoDcmVmGAcgASgJEgwKBHBhdGgYCCABKAkSDwoHYWNjb3VudBgJIAEoCRIQCghpbnRlcnZhbBgKIAEoCRIZChFhbGxvd19kZXN0cnVjdGl2ZRgLIAEoCBIRCglzdXNwZW5kZWQYDCABKAgSEAoIdXNlcm5hbWUYDSABKAkSFwoPcGFzc3dvcmRfc2VjcmV0GA4gASgJEhYKDnNzaF9rZXlfc2VjcmV0GA8gASgJEhYKDndlYmhvb2tfc2VjcmV0GBAgASgJEgoKAmNhGBEgASgJEhEKCWhvc3Rfa2V5cxgSIAMoCRIlCgZydW5fYXMYEyABKAsyFS5iYXR1dGEuU3RvcmVkQWNjb3VudBIPCgdpbmNsdWRlGBQgAygJEg8KB2V4Y2x1ZGUYFSADKAkSLAoIdXBncmFkZXMYFiABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzEhYKDmFnZV9rZXlfc2VjcmV0GBcgASgJEicKBXBhdXNlGBggASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2VKBAgBEAYipQEKDUdpdFNvdXJjZVNwZWMSKwoIc2V0dGluZ3MYASABKAsyGS5iYXR1dGEuR2l0U291cmNlU2V0dGluZ3MSKwoLY3JlZGVudGlhbHMYAiABKAsyFi5iYXR1dGEuR2l0Q3JlZGVudGlhbHMSFgoOd2ViaG9va19zZWNyZXQYAyABKAkSDwoHdXNlcl9pZBgEIAEoCRIRCglzdXNwZW5kZWQYBSABKAgikAUKE0dpdFNvdXJjZVN0YXR1c1NwZWMSDgoGY29tbWl0GAEgASgJEhYKDmFwcGxpZWRfY29tbWl0GAIgASgJEhIKCmFwcGxpZWRfbXMYAyABKAESDAoEY29kZRgEIAEoCRIPCgdtZXNzYWdlGAUgASgJEiYKBmVycm9ycxgGIAMoCzIWLmJhdHV0YS5HaXRTb3VyY2VFcnJvchIPCgdwZW5kaW5nGAcgAygJEhMKC2Rlc3RydWN0aXZlGAggAygJEhQKDGNvbmZpcm1hdGlvbhgJIAEoCRINCgVkcmlmdBgKIAMoCRIQCghkcmlmdF9tcxgLIAEoARItCglpbnZlbnRvcnkYDCADKAsyGi5iYXR1dGEuR2l0TWFuYWdlZFJlc291cmNlEhUKDXBlbmRpbmdfZGlmZnMYDSADKAkSEwoLZHJpZnRfZGlmZnMYDiADKAkSJQoEaGVsZBgPIAMoCzIXLmJhdHV0YS5HaXRIZWxkUmVzb3VyY2USEAoIaG9zdF9rZXkYECABKAkSFwoPaG9zdF9rZXlfb3JpZ2luGBEgASgJEhYKDnN0YWdlZF91cGdyYWRlGBIgASgJEhcKD3N0YWdlZF9jbHVzdGVycxgTIAMoCRInCgdpZ25vcmVkGBQgAygLMhYuYmF0dXRhLkdpdFNvdXJjZUVycm9yEioKB3BhdGNoZXMYFSADKAsyGS5iYXR1dGEuR2l0Q2x1c3RlclBhdGNoZXMSEwoLaXNfcmVzdG9yZWQYFiABKAgSGQoRaXNfY29tbWl0X2ludmFsaWQYFyABKAgSNgoRcmV2ZXJ0ZWRfdmVyc2lvbnMYGCADKAsyGy5iYXR1dGEuR2l0UmV2ZXJ0ZWRWZXJzaW9ucyJJChNHaXRSZXZlcnRlZFZlcnNpb25zEg8KB2NsdXN0ZXIYASABKAkSDQoFdGFsb3MYAiABKAkSEgoKa3ViZXJuZXRlcxgDIAEoCSJwChFHaXRDbHVzdGVyUGF0Y2hlcxIPCgdjbHVzdGVyGAEgASgJEg8KB2FwcGxpZWQYAiABKAkSDgoGd2FudGVkGAMgASgJEhYKDnN0YWdlZF91cGdyYWRlGAQgASgJEhEKCWlzX3JlcGFpchgFIAEoCCJgCg9HaXRIZWxkUmVzb3VyY2USDAoEbmFtZRgBIAEoCRIMCgRjb2RlGAIgASgJEhQKDGNvbmZpcm1hdGlvbhgDIAEoCRIbCgVyaXNrcxgEIAMoCzIMLmJhdHV0YS5SaXNrIj0KDkdpdFNvdXJjZUVycm9yEgwKBGZpbGUYASABKAkSDAoEbGluZRgCIAEoDRIPCgdtZXNzYWdlGAMgASgJIkwKEkdpdE1hbmFnZWRSZXNvdXJjZRIMCgR0eXBlGAEgASgJEgoKAmlkGAIgASgJEgwKBGZpbGUYAyABKAkSDgoGY29tbWl0GAQgASgJItwBCg1HaXRTb3VyY2VJbmZvEgwKBG5hbWUYASABKAkSKwoIc2V0dGluZ3MYAiABKAsyGS5iYXR1dGEuR2l0U291cmNlU2V0dGluZ3MSKwoGc3RhdHVzGAMgASgLMhsuYmF0dXRhLkdpdFNvdXJjZVN0YXR1c1NwZWMSEwoLd2ViaG9va191cmwYBCABKAkSEgoKY2hlY2tlZF9tcxgFIAEoARIRCglzdXNwZW5kZWQYBiABKAgSJwoFcGF1c2UYByABKAsyGC5iYXR1dGEuTWFpbnRlbmFuY2VQYXVzZSK5AQoTQWRkR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEisKCHNldHRpbmdzGAIgASgLMhkuYmF0dXRhLkdpdFNvdXJjZVNldHRpbmdzEisKC2NyZWRlbnRpYWxzGAMgASgLMhYuYmF0dXRhLkdpdENyZWRlbnRpYWxzEg8KB3dlYmhvb2sYBCABKAgSDwoHcmVwbGFjZRgFIAEoCBIYChBrZWVwX2NyZWRlbnRpYWxzGAYgASgIIkAKEUFkZEdpdFNvdXJjZVJlcGx5EhYKDndlYmhvb2tfc2VjcmV0GAEgASgJEhMKC3dlYmhvb2tfdXJsGAIgASgJIhcKFUxpc3RHaXRTb3VyY2VzUmVxdWVzdCI9ChNMaXN0R2l0U291cmNlc1JlcGx5EiYKB3NvdXJjZXMYASADKAsyFS5iYXR1dGEuR2l0U291cmNlSW5mbyI6ChRTeW5jR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEhQKDGNvbmZpcm1hdGlvbhgCIAEoCSJ4ChRQbGFuR2l0U291cmNlUmVxdWVzdBIqCgNhZGQYASABKAsyGy5iYXR1dGEuQWRkR2l0U291cmNlUmVxdWVzdEgAEiwKBHN5bmMYAiABKAsyHC5iYXR1dGEuU3luY0dpdFNvdXJjZVJlcXVlc3RIAEIGCgRjYWxsIl0KElBsYW5HaXRTb3VyY2VSZXBseRIlCgZzb3VyY2UYASABKAsyFS5iYXR1dGEuR2l0U291cmNlSW5mbxIgCgRwbGFuGAIgASgLMhIuYmF0dXRhLkNoYW5nZVBsYW4idQoXU3VzcGVuZEdpdFNvdXJjZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIRCglzdXNwZW5kZWQYAiABKAgSDgoGcmVhc29uGAMgASgJEikKBXVudGlsGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIXChVTdXNwZW5kR2l0U291cmNlUmVwbHkiJgoWUmVtb3ZlR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJIhYKFFJlbW92ZUdpdFNvdXJjZVJlcGx5MqcDChBHaXRTb3VyY2VTZXJ2aWNlEj0KA0FkZBIbLmJhdHV0YS5BZGRHaXRTb3VyY2VSZXF1ZXN0GhkuYmF0dXRhLkFkZEdpdFNvdXJjZVJlcGx5EkIKBExpc3QSHS5iYXR1dGEuTGlzdEdpdFNvdXJjZXNSZXF1ZXN0GhsuYmF0dXRhLkxpc3RHaXRTb3VyY2VzUmVwbHkSOwoEU3luYxIcLmJhdHV0YS5TeW5jR2l0U291cmNlUmVxdWVzdBoVLmJhdHV0YS5HaXRTb3VyY2VJbmZvEkAKBFBsYW4SHC5iYXR1dGEuUGxhbkdpdFNvdXJjZVJlcXVlc3QaGi5iYXR1dGEuUGxhbkdpdFNvdXJjZVJlcGx5EkkKB1N1c3BlbmQSHy5iYXR1dGEuU3VzcGVuZEdpdFNvdXJjZVJlcXVlc3QaHS5iYXR1dGEuU3VzcGVuZEdpdFNvdXJjZVJlcGx5EkYKBlJlbW92ZRIeLmJhdHV0YS5SZW1vdmVHaXRTb3VyY2VSZXF1ZXN0GhwuYmF0dXRhLlJlbW92ZUdpdFNvdXJjZVJlcGx5YgZwcm90bzM", [file_batuta_account, file_batuta_change_set, file_batuta_maintenance, file_batuta_risk, file_google_protobuf_timestamp]);
+  fileDesc("ChdiYXR1dGEvZ2l0X3NvdXJjZS5wcm90bxIGYmF0dXRhIoICChFHaXRTb3VyY2VTZXR0aW5ncxILCgN1cmwYASABKAkSCwoDcmVmGAIgASgJEgwKBHBhdGgYAyABKAkSDwoHYWNjb3VudBgEIAEoCRIYChBpbnRlcnZhbF9zZWNvbmRzGAUgASgNEhkKEWFsbG93X2Rlc3RydWN0aXZlGAYgASgIEgoKAmNhGAcgASgJEhEKCWhvc3Rfa2V5cxgIIAMoCRIPCgdpbmNsdWRlGAkgAygJEg8KB2V4Y2x1ZGUYCiADKAkSLAoIdXBncmFkZXMYCyABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzEhAKCHBsYW5uZXJzGAwgAygJIqcBChJHaXRVcGdyYWRlU2V0dGluZ3MSEAoIc3RyYXRlZ3kYASABKAkSDgoGY2FuYXJ5GAIgASgJEg0KBXdhdmVzGAMgAygJEgwKBHNvYWsYBCABKAkSEwoLY29uY3VycmVuY3kYBSABKA0SFAoMbWF4X2ZhaWx1cmVzGAYgASgNEhUKDWFsbF9tYW5pZmVzdHMYByABKAgSEAoIYXBwcm92YWwYCCABKAkiXgoOR2l0Q3JlZGVudGlhbHMSEAoIdXNlcm5hbWUYASABKAkSEAoIcGFzc3dvcmQYAiABKAkSFwoPc3NoX3ByaXZhdGVfa2V5GAMgASgJEg8KB2FnZV9rZXkYBCABKAki1AMKD0dpdFNvdXJjZUNvbmZpZxILCgN1cmwYBiABKAkSCwoDcmVmGAcgASgJEgwKBHBhdGgYCCABKAkSDwoHYWNjb3VudBgJIAEoCRIQCghpbnRlcnZhbBgKIAEoCRIZChFhbGxvd19kZXN0cnVjdGl2ZRgLIAEoCBIRCglzdXNwZW5kZWQYDCABKAgSEAoIdXNlcm5hbWUYDSABKAkSFwoPcGFzc3dvcmRfc2VjcmV0GA4gASgJEhYKDnNzaF9rZXlfc2VjcmV0GA8gASgJEhYKDndlYmhvb2tfc2VjcmV0GBAgASgJEgoKAmNhGBEgASgJEhEKCWhvc3Rfa2V5cxgSIAMoCRIlCgZydW5fYXMYEyABKAsyFS5iYXR1dGEuU3RvcmVkQWNjb3VudBIPCgdpbmNsdWRlGBQgAygJEg8KB2V4Y2x1ZGUYFSADKAkSLAoIdXBncmFkZXMYFiABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzEhYKDmFnZV9rZXlfc2VjcmV0GBcgASgJEicKBXBhdXNlGBggASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2USEAoIcGxhbm5lcnMYGSADKAlKBAgBEAYipQEKDUdpdFNvdXJjZVNwZWMSKwoIc2V0dGluZ3MYASABKAsyGS5iYXR1dGEuR2l0U291cmNlU2V0dGluZ3MSKwoLY3JlZGVudGlhbHMYAiABKAsyFi5iYXR1dGEuR2l0Q3JlZGVudGlhbHMSFgoOd2ViaG9va19zZWNyZXQYAyABKAkSDwoHdXNlcl9pZBgEIAEoCRIRCglzdXNwZW5kZWQYBSABKAgikAUKE0dpdFNvdXJjZVN0YXR1c1NwZWMSDgoGY29tbWl0GAEgASgJEhYKDmFwcGxpZWRfY29tbWl0GAIgASgJEhIKCmFwcGxpZWRfbXMYAyABKAESDAoEY29kZRgEIAEoCRIPCgdtZXNzYWdlGAUgASgJEiYKBmVycm9ycxgGIAMoCzIWLmJhdHV0YS5HaXRTb3VyY2VFcnJvchIPCgdwZW5kaW5nGAcgAygJEhMKC2Rlc3RydWN0aXZlGAggAygJEhQKDGNvbmZpcm1hdGlvbhgJIAEoCRINCgVkcmlmdBgKIAMoCRIQCghkcmlmdF9tcxgLIAEoARItCglpbnZlbnRvcnkYDCADKAsyGi5iYXR1dGEuR2l0TWFuYWdlZFJlc291cmNlEhUKDXBlbmRpbmdfZGlmZnMYDSADKAkSEwoLZHJpZnRfZGlmZnMYDiADKAkSJQoEaGVsZBgPIAMoCzIXLmJhdHV0YS5HaXRIZWxkUmVzb3VyY2USEAoIaG9zdF9rZXkYECABKAkSFwoPaG9zdF9rZXlfb3JpZ2luGBEgASgJEhYKDnN0YWdlZF91cGdyYWRlGBIgASgJEhcKD3N0YWdlZF9jbHVzdGVycxgTIAMoCRInCgdpZ25vcmVkGBQgAygLMhYuYmF0dXRhLkdpdFNvdXJjZUVycm9yEioKB3BhdGNoZXMYFSADKAsyGS5iYXR1dGEuR2l0Q2x1c3RlclBhdGNoZXMSEwoLaXNfcmVzdG9yZWQYFiABKAgSGQoRaXNfY29tbWl0X2ludmFsaWQYFyABKAgSNgoRcmV2ZXJ0ZWRfdmVyc2lvbnMYGCADKAsyGy5iYXR1dGEuR2l0UmV2ZXJ0ZWRWZXJzaW9ucyJJChNHaXRSZXZlcnRlZFZlcnNpb25zEg8KB2NsdXN0ZXIYASABKAkSDQoFdGFsb3MYAiABKAkSEgoKa3ViZXJuZXRlcxgDIAEoCSJwChFHaXRDbHVzdGVyUGF0Y2hlcxIPCgdjbHVzdGVyGAEgASgJEg8KB2FwcGxpZWQYAiABKAkSDgoGd2FudGVkGAMgASgJEhYKDnN0YWdlZF91cGdyYWRlGAQgASgJEhEKCWlzX3JlcGFpchgFIAEoCCJgCg9HaXRIZWxkUmVzb3VyY2USDAoEbmFtZRgBIAEoCRIMCgRjb2RlGAIgASgJEhQKDGNvbmZpcm1hdGlvbhgDIAEoCRIbCgVyaXNrcxgEIAMoCzIMLmJhdHV0YS5SaXNrIj0KDkdpdFNvdXJjZUVycm9yEgwKBGZpbGUYASABKAkSDAoEbGluZRgCIAEoDRIPCgdtZXNzYWdlGAMgASgJIkwKEkdpdE1hbmFnZWRSZXNvdXJjZRIMCgR0eXBlGAEgASgJEgoKAmlkGAIgASgJEgwKBGZpbGUYAyABKAkSDgoGY29tbWl0GAQgASgJItwBCg1HaXRTb3VyY2VJbmZvEgwKBG5hbWUYASABKAkSKwoIc2V0dGluZ3MYAiABKAsyGS5iYXR1dGEuR2l0U291cmNlU2V0dGluZ3MSKwoGc3RhdHVzGAMgASgLMhsuYmF0dXRhLkdpdFNvdXJjZVN0YXR1c1NwZWMSEwoLd2ViaG9va191cmwYBCABKAkSEgoKY2hlY2tlZF9tcxgFIAEoARIRCglzdXNwZW5kZWQYBiABKAgSJwoFcGF1c2UYByABKAsyGC5iYXR1dGEuTWFpbnRlbmFuY2VQYXVzZSK5AQoTQWRkR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEisKCHNldHRpbmdzGAIgASgLMhkuYmF0dXRhLkdpdFNvdXJjZVNldHRpbmdzEisKC2NyZWRlbnRpYWxzGAMgASgLMhYuYmF0dXRhLkdpdENyZWRlbnRpYWxzEg8KB3dlYmhvb2sYBCABKAgSDwoHcmVwbGFjZRgFIAEoCBIYChBrZWVwX2NyZWRlbnRpYWxzGAYgASgIIkAKEUFkZEdpdFNvdXJjZVJlcGx5EhYKDndlYmhvb2tfc2VjcmV0GAEgASgJEhMKC3dlYmhvb2tfdXJsGAIgASgJIhcKFUxpc3RHaXRTb3VyY2VzUmVxdWVzdCI9ChNMaXN0R2l0U291cmNlc1JlcGx5EiYKB3NvdXJjZXMYASADKAsyFS5iYXR1dGEuR2l0U291cmNlSW5mbyI6ChRTeW5jR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEhQKDGNvbmZpcm1hdGlvbhgCIAEoCSJ4ChRQbGFuR2l0U291cmNlUmVxdWVzdBIqCgNhZGQYASABKAsyGy5iYXR1dGEuQWRkR2l0U291cmNlUmVxdWVzdEgAEiwKBHN5bmMYAiABKAsyHC5iYXR1dGEuU3luY0dpdFNvdXJjZVJlcXVlc3RIAEIGCgRjYWxsIl0KElBsYW5HaXRTb3VyY2VSZXBseRIlCgZzb3VyY2UYASABKAsyFS5iYXR1dGEuR2l0U291cmNlSW5mbxIgCgRwbGFuGAIgASgLMhIuYmF0dXRhLkNoYW5nZVBsYW4iUwoWUGxhbkdpdFJldmlzaW9uUmVxdWVzdBIMCgRuYW1lGAEgASgJEgsKA3JlZhgCIAEoCRIeCgVmaWxlcxgDIAMoCzIPLmJhdHV0YS5HaXRGaWxlIigKB0dpdEZpbGUSDAoEcGF0aBgBIAEoCRIPCgdjb250ZW50GAIgASgMIlcKFFBsYW5HaXRSZXZpc2lvblJlcGx5Eg4KBmNvbW1pdBgBIAEoCRIgCgRwbGFuGAIgASgLMhIuYmF0dXRhLkNoYW5nZVBsYW4SDQoFb3JkZXIYAyADKAkidQoXU3VzcGVuZEdpdFNvdXJjZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIRCglzdXNwZW5kZWQYAiABKAgSDgoGcmVhc29uGAMgASgJEikKBXVudGlsGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIXChVTdXNwZW5kR2l0U291cmNlUmVwbHkiJgoWUmVtb3ZlR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJIhYKFFJlbW92ZUdpdFNvdXJjZVJlcGx5MvUDChBHaXRTb3VyY2VTZXJ2aWNlEj0KA0FkZBIbLmJhdHV0YS5BZGRHaXRTb3VyY2VSZXF1ZXN0GhkuYmF0dXRhLkFkZEdpdFNvdXJjZVJlcGx5EkIKBExpc3QSHS5iYXR1dGEuTGlzdEdpdFNvdXJjZXNSZXF1ZXN0GhsuYmF0dXRhLkxpc3RHaXRTb3VyY2VzUmVwbHkSOwoEU3luYxIcLmJhdHV0YS5TeW5jR2l0U291cmNlUmVxdWVzdBoVLmJhdHV0YS5HaXRTb3VyY2VJbmZvEkAKBFBsYW4SHC5iYXR1dGEuUGxhbkdpdFNvdXJjZVJlcXVlc3QaGi5iYXR1dGEuUGxhbkdpdFNvdXJjZVJlcGx5EkwKDFBsYW5SZXZpc2lvbhIeLmJhdHV0YS5QbGFuR2l0UmV2aXNpb25SZXF1ZXN0GhwuYmF0dXRhLlBsYW5HaXRSZXZpc2lvblJlcGx5EkkKB1N1c3BlbmQSHy5iYXR1dGEuU3VzcGVuZEdpdFNvdXJjZVJlcXVlc3QaHS5iYXR1dGEuU3VzcGVuZEdpdFNvdXJjZVJlcGx5EkYKBlJlbW92ZRIeLmJhdHV0YS5SZW1vdmVHaXRTb3VyY2VSZXF1ZXN0GhwuYmF0dXRhLlJlbW92ZUdpdFNvdXJjZVJlcGx5YgZwcm90bzM", [file_batuta_account, file_batuta_change_set, file_batuta_maintenance, file_batuta_risk, file_google_protobuf_timestamp]);
 
 /**
  * @generated from message batuta.GitSourceSettings
@@ -103,6 +103,13 @@ export type GitSourceSettings = Message<"batuta.GitSourceSettings"> & {
    * @generated from field: batuta.GitUpgradeSettings upgrades = 11;
    */
   upgrades?: GitUpgradeSettings | undefined;
+
+  /**
+   * The users and service accounts that may call PlanRevision, whatever their role.
+   *
+   * @generated from field: repeated string planners = 12;
+   */
+  planners: string[];
 };
 
 /**
@@ -321,6 +328,11 @@ export type GitSourceConfig = Message<"batuta.GitSourceConfig"> & {
    * @generated from field: batuta.MaintenancePause pause = 24;
    */
   pause?: MaintenancePause | undefined;
+
+  /**
+   * @generated from field: repeated string planners = 25;
+   */
+  planners: string[];
 };
 
 /**
@@ -945,7 +957,7 @@ export type PlanGitSourceReply = Message<"batuta.PlanGitSourceReply"> & {
   source?: GitSourceInfo | undefined;
 
   /**
-   * The changes that the sync would write; absent without any.
+   * As in PlanGitRevisionReply; absent without any change or error.
    *
    * @generated from field: batuta.ChangePlan plan = 2;
    */
@@ -958,6 +970,95 @@ export type PlanGitSourceReply = Message<"batuta.PlanGitSourceReply"> & {
  */
 export const PlanGitSourceReplySchema: GenMessage<PlanGitSourceReply> = /*@__PURE__*/
   messageDesc(file_batuta_git_source, 18);
+
+/**
+ * @generated from message batuta.PlanGitRevisionRequest
+ */
+export type PlanGitRevisionRequest = Message<"batuta.PlanGitRevisionRequest"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * A branch, tag or commit ID. The default is the source's own.
+   *
+   * @generated from field: string ref = 2;
+   */
+  ref: string;
+
+  /**
+   * Instead of a ref: the files of a commit. At most 10,000.
+   *
+   * @generated from field: repeated batuta.GitFile files = 3;
+   */
+  files: GitFile[];
+};
+
+/**
+ * Describes the message batuta.PlanGitRevisionRequest.
+ * Use `create(PlanGitRevisionRequestSchema)` to create a new message.
+ */
+export const PlanGitRevisionRequestSchema: GenMessage<PlanGitRevisionRequest> = /*@__PURE__*/
+  messageDesc(file_batuta_git_source, 19);
+
+/**
+ * @generated from message batuta.GitFile
+ */
+export type GitFile = Message<"batuta.GitFile"> & {
+  /**
+   * From the repository's root, with forward slashes.
+   *
+   * @generated from field: string path = 1;
+   */
+  path: string;
+
+  /**
+   * @generated from field: bytes content = 2;
+   */
+  content: Uint8Array;
+};
+
+/**
+ * Describes the message batuta.GitFile.
+ * Use `create(GitFileSchema)` to create a new message.
+ */
+export const GitFileSchema: GenMessage<GitFile> = /*@__PURE__*/
+  messageDesc(file_batuta_git_source, 20);
+
+/**
+ * @generated from message batuta.PlanGitRevisionReply
+ */
+export type PlanGitRevisionReply = Message<"batuta.PlanGitRevisionReply"> & {
+  /**
+   * Empty for files, and if the ref could not be fetched.
+   *
+   * @generated from field: string commit = 1;
+   */
+  commit: string;
+
+  /**
+   * All changes until the server matches the revision, also those that wait for an approval or
+   * for their turn in a staged upgrade. Errors of the revision are its problems.
+   *
+   * @generated from field: batuta.ChangePlan plan = 2;
+   */
+  plan?: ChangePlan | undefined;
+
+  /**
+   * The clusters of the staged upgrade that the sync would start, in their order.
+   *
+   * @generated from field: repeated string order = 3;
+   */
+  order: string[];
+};
+
+/**
+ * Describes the message batuta.PlanGitRevisionReply.
+ * Use `create(PlanGitRevisionReplySchema)` to create a new message.
+ */
+export const PlanGitRevisionReplySchema: GenMessage<PlanGitRevisionReply> = /*@__PURE__*/
+  messageDesc(file_batuta_git_source, 21);
 
 /**
  * @generated from message batuta.SuspendGitSourceRequest
@@ -993,7 +1094,7 @@ export type SuspendGitSourceRequest = Message<"batuta.SuspendGitSourceRequest"> 
  * Use `create(SuspendGitSourceRequestSchema)` to create a new message.
  */
 export const SuspendGitSourceRequestSchema: GenMessage<SuspendGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 19);
+  messageDesc(file_batuta_git_source, 22);
 
 /**
  * @generated from message batuta.SuspendGitSourceReply
@@ -1006,7 +1107,7 @@ export type SuspendGitSourceReply = Message<"batuta.SuspendGitSourceReply"> & {
  * Use `create(SuspendGitSourceReplySchema)` to create a new message.
  */
 export const SuspendGitSourceReplySchema: GenMessage<SuspendGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 20);
+  messageDesc(file_batuta_git_source, 23);
 
 /**
  * @generated from message batuta.RemoveGitSourceRequest
@@ -1023,7 +1124,7 @@ export type RemoveGitSourceRequest = Message<"batuta.RemoveGitSourceRequest"> & 
  * Use `create(RemoveGitSourceRequestSchema)` to create a new message.
  */
 export const RemoveGitSourceRequestSchema: GenMessage<RemoveGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 21);
+  messageDesc(file_batuta_git_source, 24);
 
 /**
  * @generated from message batuta.RemoveGitSourceReply
@@ -1036,7 +1137,7 @@ export type RemoveGitSourceReply = Message<"batuta.RemoveGitSourceReply"> & {
  * Use `create(RemoveGitSourceReplySchema)` to create a new message.
  */
 export const RemoveGitSourceReplySchema: GenMessage<RemoveGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 22);
+  messageDesc(file_batuta_git_source, 25);
 
 /**
  * Writes GitSource resources together with their secrets, and starts syncs.
@@ -1082,6 +1183,17 @@ export const GitSourceService: GenService<{
     methodKind: "unary";
     input: typeof PlanGitSourceRequestSchema;
     output: typeof PlanGitSourceReplySchema;
+  },
+  /**
+   * Plans the sync of another branch, or of files that are not committed. Writes nothing. Besides
+   * Admins, the source's `planners` may call it.
+   *
+   * @generated from rpc batuta.GitSourceService.PlanRevision
+   */
+  planRevision: {
+    methodKind: "unary";
+    input: typeof PlanGitRevisionRequestSchema;
+    output: typeof PlanGitRevisionReplySchema;
   },
   /**
    * Suspends or resumes a source. A suspended source still reports differences, but writes nothing.
