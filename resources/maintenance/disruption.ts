@@ -84,6 +84,7 @@ export const DisruptionRequest = defineResource({
       now: readBy("disruption.ClusterDisruptionsController"),
       respectedPauses: readBy("disruption.ClusterDisruptionsController"),
       overridesLock: readBy("disruption.ClusterDisruptionsController"),
+      acceptedWorkloads: readBy("disruption.ClusterDrainStatusController"),
       dataDisks: readBy("config.ClusterMachineConfigStatusController"),
     },
   }),
