@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/drain.proto.
  */
 export const file_batuta_drain: GenFile = /*@__PURE__*/
-  fileDesc("ChJiYXR1dGEvZHJhaW4ucHJvdG8SBmJhdHV0YSKRAQoWQ2x1c3RlckRyYWluU3RhdHVzU3BlYxIhCgZkcmFpbnMYASADKAsyES5iYXR1dGEuTm9kZURyYWluEioKCHJvbGxvdXRzGAIgAygLMhguYmF0dXRhLlJvbGxvdXRXb3JrbG9hZHMSFQoNYXZvaWRlZF9ub2RlcxgDIAMoCRIRCglldmljdGlvbnMYBCADKAkigwMKCU5vZGVEcmFpbhIPCgdtYWNoaW5lGAEgASgJEg8KB3JlcXVlc3QYAiABKAkSDwoHc2Vzc2lvbhgDIAEoCRImCgVzdGF0ZRgEIAEoDjIXLmJhdHV0YS5Ob2RlRHJhaW4uU3RhdGUSDgoGcmVhc29uGAUgASgJEhMKC3JlYXNvbl9jb2RlGAYgASgJEhAKCHNpbmNlX21zGAcgASgBEgwKBHBvZHMYCCADKAkSFwoPaGFzX2xpc3RlZF9wb2RzGAkgASgIEikKCHJlZnVzYWxzGAogAygLMhcuYmF0dXRhLlJlZnVzZWRFdmljdGlvbhIYChBhdm9pZGVkX3NpbmNlX21zGAsgASgBEhIKCm11c3RfeWllbGQYDCABKAgSEgoKc3RvcHBlZF9ieRgNIAMoCRISCgpyZXZva2VkX21zGA4gASgBIjwKBVN0YXRlEgsKB1dBSVRJTkcQABILCgdBTExPV0VEEAESDAoIREVGRVJSRUQQAhILCgdTVE9QUEVEEAMiPgoPUmVmdXNlZEV2aWN0aW9uEgsKA3BvZBgBIAEoCRIOCgZidWRnZXQYAiABKAkSDgoGcmVhc29uGAMgASgJIq0BChBSb2xsb3V0V29ya2xvYWRzEgwKBGtleXMYASADKAkSKgoJd29ya2xvYWRzGAIgAygLMhcuYmF0dXRhLlRyYWNrZWRXb3JrbG9hZBIYChBwYWNrZWRfd29ya2xvYWRzGAYgASgMEhUKDXBhdGNoX2F0dGVtcHQYAyABKA0SFwoPdXBncmFkZV9hdHRlbXB0GAQgASgJEhUKDWRyYWluX2F0dGVtcHQYBSABKA0ivgQKD1RyYWNrZWRXb3JrbG9hZBIMCgRuYW1lGAEgASgJEhAKCHJldmlzaW9uGAIgASgJEigKA3BpbhgDIAEoDjIbLmJhdHV0YS5UcmFja2VkV29ya2xvYWQuUGluEhUKDWlzX3JlcGxpY2F0ZWQYBCABKAgSEQoJaXNfc3ByZWFkGAUgASgIEhkKEWhhc19zdHJpY3RfYnVkZ2V0GAYgASgIEhAKCGNhcGFjaXR5GAcgASgBEhAKCHN0YXJ0X21zGAggASgBEhMKC2lzX3ZlcmlmaWVkGAkgASgIEhcKD2hhc19sZWZ0X2NhbmFyeRgKIAEoCBIQCgh0ZXN0X3BvZBgLIAEoCRIWCg5leHBlY3RlZF9yZWFkeRgMIAEoDRITCgthd2FpdGVkX3BvZBgNIAEoCRIYChBhd2FpdGVkX3NpbmNlX21zGA4gASgBEhEKCW91dGFnZV9tcxgPIAEoARIVCg13YXNfcmVjcmVhdGVkGBAgASgIEicKB2ZhaWx1cmUYESABKAsyFi5iYXR1dGEuUmVwbGljYUZhaWx1cmUSEwoLYXBpX3ZlcnNpb24YEiABKAkSDgoGd2FudGVkGBMgASgNEhgKEG92ZXJsYXBfc2luY2VfbXMYFCABKAEiXwoDUGluEggKBE5PTkUQABILCgdOT19ST09NEAESEQoNTk9ERV9TRUxFQ1RPUhACEhAKDExPQ0FMX1ZPTFVNRRADEg8KC1NIQVJFRF9OT0RFEAQSCwoHU1RPUkFHRRAFIqYCCg5SZXBsaWNhRmFpbHVyZRIrCgVzdGF0ZRgBIAEoDjIcLmJhdHV0YS5SZXBsaWNhRmFpbHVyZS5TdGF0ZRIPCgdtZXNzYWdlGAIgASgJEg8KB21hY2hpbmUYAyABKAkSEAoIcmV2aXNpb24YBCABKAkSEwoLZmFpbGVkX3BvZHMYBSADKAkSEgoKb3RoZXJfcG9kcxgGIAMoCRIVCg1pc19jb21wYXJhYmxlGAcgASgIEhAKCHNpbmNlX21zGAggASgBEhIKCmFsbG93ZWRfbXMYCSABKAEiTQoFU3RhdGUSDQoJQ09NUEFSSU5HEAASDgoKUkVMT0NBVElORxABEhQKEENBVVNFRF9CWV9DSEFOR0UQAhIPCgtVTkVYUExBSU5FRBADYgZwcm90bzM");
+  fileDesc("ChJiYXR1dGEvZHJhaW4ucHJvdG8SBmJhdHV0YSK/AQoWQ2x1c3RlckRyYWluU3RhdHVzU3BlYxIhCgZkcmFpbnMYASADKAsyES5iYXR1dGEuTm9kZURyYWluEioKCHJvbGxvdXRzGAIgAygLMhguYmF0dXRhLlJvbGxvdXRXb3JrbG9hZHMSFQoNYXZvaWRlZF9ub2RlcxgDIAMoCRIRCglldmljdGlvbnMYBCADKAkSLAoOZG93bl93b3JrbG9hZHMYBSADKAsyFC5iYXR1dGEuRG93bldvcmtsb2FkIk0KDERvd25Xb3JrbG9hZBIMCgRuYW1lGAEgASgJEgwKBG5vZGUYAiABKAkSDwoHbWVzc2FnZRgDIAEoCRIQCghzaW5jZV9tcxgEIAEoASLWAwoJTm9kZURyYWluEg8KB21hY2hpbmUYASABKAkSDwoHcmVxdWVzdBgCIAEoCRIPCgdzZXNzaW9uGAMgASgJEiYKBXN0YXRlGAQgASgOMhcuYmF0dXRhLk5vZGVEcmFpbi5TdGF0ZRIOCgZyZWFzb24YBSABKAkSEwoLcmVhc29uX2NvZGUYBiABKAkSEAoIc2luY2VfbXMYByABKAESDAoEcG9kcxgIIAMoCRIXCg9oYXNfbGlzdGVkX3BvZHMYCSABKAgSKQoIcmVmdXNhbHMYCiADKAsyFy5iYXR1dGEuUmVmdXNlZEV2aWN0aW9uEhgKEGF2b2lkZWRfc2luY2VfbXMYCyABKAESEgoKbXVzdF95aWVsZBgMIAEoCBISCgpzdG9wcGVkX2J5GA0gAygJEhIKCnJldm9rZWRfbXMYDiABKAESDAoEa2V5cxgPIAMoCRIVCg1hY2NlcHRlZF9wb2RzGBAgAygJEhYKDmhlbGRfYnlfYnVkZ2V0GBEgAygJEhQKDGZhaWxpbmdfcG9kcxgSIAMoCSI8CgVTdGF0ZRILCgdXQUlUSU5HEAASCwoHQUxMT1dFRBABEgwKCERFRkVSUkVEEAISCwoHU1RPUFBFRBADIj4KD1JlZnVzZWRFdmljdGlvbhILCgNwb2QYASABKAkSDgoGYnVkZ2V0GAIgASgJEg4KBnJlYXNvbhgDIAEoCSKtAQoQUm9sbG91dFdvcmtsb2FkcxIMCgRrZXlzGAEgAygJEioKCXdvcmtsb2FkcxgCIAMoCzIXLmJhdHV0YS5UcmFja2VkV29ya2xvYWQSGAoQcGFja2VkX3dvcmtsb2FkcxgGIAEoDBIVCg1wYXRjaF9hdHRlbXB0GAMgASgNEhcKD3VwZ3JhZGVfYXR0ZW1wdBgEIAEoCRIVCg1kcmFpbl9hdHRlbXB0GAUgASgNIr4ECg9UcmFja2VkV29ya2xvYWQSDAoEbmFtZRgBIAEoCRIQCghyZXZpc2lvbhgCIAEoCRIoCgNwaW4YAyABKA4yGy5iYXR1dGEuVHJhY2tlZFdvcmtsb2FkLlBpbhIVCg1pc19yZXBsaWNhdGVkGAQgASgIEhEKCWlzX3NwcmVhZBgFIAEoCBIZChFoYXNfc3RyaWN0X2J1ZGdldBgGIAEoCBIQCghjYXBhY2l0eRgHIAEoARIQCghzdGFydF9tcxgIIAEoARITCgtpc192ZXJpZmllZBgJIAEoCBIXCg9oYXNfbGVmdF9jYW5hcnkYCiABKAgSEAoIdGVzdF9wb2QYCyABKAkSFgoOZXhwZWN0ZWRfcmVhZHkYDCABKA0SEwoLYXdhaXRlZF9wb2QYDSABKAkSGAoQYXdhaXRlZF9zaW5jZV9tcxgOIAEoARIRCglvdXRhZ2VfbXMYDyABKAESFQoNd2FzX3JlY3JlYXRlZBgQIAEoCBInCgdmYWlsdXJlGBEgASgLMhYuYmF0dXRhLlJlcGxpY2FGYWlsdXJlEhMKC2FwaV92ZXJzaW9uGBIgASgJEg4KBndhbnRlZBgTIAEoDRIYChBvdmVybGFwX3NpbmNlX21zGBQgASgBIl8KA1BpbhIICgROT05FEAASCwoHTk9fUk9PTRABEhEKDU5PREVfU0VMRUNUT1IQAhIQCgxMT0NBTF9WT0xVTUUQAxIPCgtTSEFSRURfTk9ERRAEEgsKB1NUT1JBR0UQBSKmAgoOUmVwbGljYUZhaWx1cmUSKwoFc3RhdGUYASABKA4yHC5iYXR1dGEuUmVwbGljYUZhaWx1cmUuU3RhdGUSDwoHbWVzc2FnZRgCIAEoCRIPCgdtYWNoaW5lGAMgASgJEhAKCHJldmlzaW9uGAQgASgJEhMKC2ZhaWxlZF9wb2RzGAUgAygJEhIKCm90aGVyX3BvZHMYBiADKAkSFQoNaXNfY29tcGFyYWJsZRgHIAEoCBIQCghzaW5jZV9tcxgIIAEoARISCgphbGxvd2VkX21zGAkgASgBIk0KBVN0YXRlEg0KCUNPTVBBUklORxAAEg4KClJFTE9DQVRJTkcQARIUChBDQVVTRURfQllfQ0hBTkdFEAISDwoLVU5FWFBMQUlORUQQA2IGcHJvdG8z");
 
 /**
  * The drains of a cluster, and the workloads that they protect.
@@ -49,6 +49,11 @@ export type ClusterDrainStatusSpec = Message<"batuta.ClusterDrainStatusSpec"> & 
    * @generated from field: repeated string evictions = 4;
    */
   evictions: string[];
+
+  /**
+   * @generated from field: repeated batuta.DownWorkload down_workloads = 5;
+   */
+  downWorkloads: DownWorkload[];
 };
 
 /**
@@ -57,6 +62,48 @@ export type ClusterDrainStatusSpec = Message<"batuta.ClusterDrainStatusSpec"> & 
  */
 export const ClusterDrainStatusSpecSchema: GenMessage<ClusterDrainStatusSpec> = /*@__PURE__*/
   messageDesc(file_batuta_drain, 0);
+
+/**
+ * A workload whose last ready replica a drain has let go. It is listed until it has one again.
+ *
+ * @generated from message batuta.DownWorkload
+ */
+export type DownWorkload = Message<"batuta.DownWorkload"> & {
+  /**
+   * KIND NAMESPACE/NAME.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * The node that had the replica.
+   *
+   * @generated from field: string node = 2;
+   */
+  node: string;
+
+  /**
+   * Names a pod and its error.
+   *
+   * @generated from field: string message = 3;
+   */
+  message: string;
+
+  /**
+   * Since when that node no longer explains it; 0 while the node is cordoned or not ready.
+   *
+   * @generated from field: double since_ms = 4;
+   */
+  sinceMs: number;
+};
+
+/**
+ * Describes the message batuta.DownWorkload.
+ * Use `create(DownWorkloadSchema)` to create a new message.
+ */
+export const DownWorkloadSchema: GenMessage<DownWorkload> = /*@__PURE__*/
+  messageDesc(file_batuta_drain, 1);
 
 /**
  * The decision whether one node may be changed or taken down.
@@ -149,6 +196,34 @@ export type NodeDrain = Message<"batuta.NodeDrain"> & {
    * @generated from field: double revoked_ms = 14;
    */
   revokedMs: number;
+
+  /**
+   * The keys of its RolloutWorkloads.
+   *
+   * @generated from field: repeated string keys = 15;
+   */
+  keys: string[];
+
+  /**
+   * The UIDs of the pods whose downtime a user has accepted. They go despite a PodDisruptionBudget.
+   *
+   * @generated from field: repeated string accepted_pods = 16;
+   */
+  acceptedPods: string[];
+
+  /**
+   * The other workloads, as NAMESPACE/NAME, whose pods on the node a PodDisruptionBudget keeps.
+   *
+   * @generated from field: repeated string held_by_budget = 17;
+   */
+  heldByBudget: string[];
+
+  /**
+   * With STOPPED: the pods, as NAMESPACE/NAME, that start but crash or fail their readiness probe.
+   *
+   * @generated from field: repeated string failing_pods = 18;
+   */
+  failingPods: string[];
 };
 
 /**
@@ -156,7 +231,7 @@ export type NodeDrain = Message<"batuta.NodeDrain"> & {
  * Use `create(NodeDrainSchema)` to create a new message.
  */
 export const NodeDrainSchema: GenMessage<NodeDrain> = /*@__PURE__*/
-  messageDesc(file_batuta_drain, 1);
+  messageDesc(file_batuta_drain, 2);
 
 /**
  * @generated from enum batuta.NodeDrain.State
@@ -193,7 +268,7 @@ export enum NodeDrain_State {
  * Describes the enum batuta.NodeDrain.State.
  */
 export const NodeDrain_StateSchema: GenEnum<NodeDrain_State> = /*@__PURE__*/
-  enumDesc(file_batuta_drain, 1, 0);
+  enumDesc(file_batuta_drain, 2, 0);
 
 /**
  * @generated from message batuta.RefusedEviction
@@ -224,7 +299,7 @@ export type RefusedEviction = Message<"batuta.RefusedEviction"> & {
  * Use `create(RefusedEvictionSchema)` to create a new message.
  */
 export const RefusedEvictionSchema: GenMessage<RefusedEviction> = /*@__PURE__*/
-  messageDesc(file_batuta_drain, 2);
+  messageDesc(file_batuta_drain, 3);
 
 /**
  * The workloads on a rollout's nodes that had a ready replica before its first change, or since.
@@ -276,7 +351,7 @@ export type RolloutWorkloads = Message<"batuta.RolloutWorkloads"> & {
  * Use `create(RolloutWorkloadsSchema)` to create a new message.
  */
 export const RolloutWorkloadsSchema: GenMessage<RolloutWorkloads> = /*@__PURE__*/
-  messageDesc(file_batuta_drain, 3);
+  messageDesc(file_batuta_drain, 4);
 
 /**
  * @generated from message batuta.TrackedWorkload
@@ -407,7 +482,7 @@ export type TrackedWorkload = Message<"batuta.TrackedWorkload"> & {
   wanted: number;
 
   /**
-   * When its second replica became ready, if `is_replicated` was decided soon after that.
+   * Unused.
    *
    * @generated from field: double overlap_since_ms = 20;
    */
@@ -419,7 +494,7 @@ export type TrackedWorkload = Message<"batuta.TrackedWorkload"> & {
  * Use `create(TrackedWorkloadSchema)` to create a new message.
  */
 export const TrackedWorkloadSchema: GenMessage<TrackedWorkload> = /*@__PURE__*/
-  messageDesc(file_batuta_drain, 4);
+  messageDesc(file_batuta_drain, 5);
 
 /**
  * Why its replicas cannot move to another node.
@@ -462,7 +537,7 @@ export enum TrackedWorkload_Pin {
  * Describes the enum batuta.TrackedWorkload.Pin.
  */
 export const TrackedWorkload_PinSchema: GenEnum<TrackedWorkload_Pin> = /*@__PURE__*/
-  enumDesc(file_batuta_drain, 4, 0);
+  enumDesc(file_batuta_drain, 5, 0);
 
 /**
  * @generated from message batuta.ReplicaFailure
@@ -529,7 +604,7 @@ export type ReplicaFailure = Message<"batuta.ReplicaFailure"> & {
  * Use `create(ReplicaFailureSchema)` to create a new message.
  */
 export const ReplicaFailureSchema: GenMessage<ReplicaFailure> = /*@__PURE__*/
-  messageDesc(file_batuta_drain, 5);
+  messageDesc(file_batuta_drain, 6);
 
 /**
  * @generated from enum batuta.ReplicaFailure.State
@@ -569,5 +644,5 @@ export enum ReplicaFailure_State {
  * Describes the enum batuta.ReplicaFailure.State.
  */
 export const ReplicaFailure_StateSchema: GenEnum<ReplicaFailure_State> = /*@__PURE__*/
-  enumDesc(file_batuta_drain, 5, 0);
+  enumDesc(file_batuta_drain, 6, 0);
 
