@@ -10,13 +10,19 @@
 
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
+import type { StoredAccount } from "./account_pb.ts";
+import { file_batuta_account } from "./account_pb.ts";
+import type { Change } from "./preview_pb.ts";
+import { file_batuta_preview } from "./preview_pb.ts";
+import type { Ref } from "./view_pb.ts";
+import { file_batuta_view } from "./view_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file batuta/template.proto.
  */
 export const file_batuta_template: GenFile = /*@__PURE__*/
-  fileDesc("ChViYXR1dGEvdGVtcGxhdGUucHJvdG8SBmJhdHV0YSKNAQoZQ2x1c3RlclRlbXBsYXRlUmVjb3JkU3BlYxI4CgdlbnRyaWVzGAEgAygLMicuYmF0dXRhLkNsdXN0ZXJUZW1wbGF0ZVJlY29yZFNwZWMuRW50cnkaNgoFRW50cnkSDAoEdHlwZRgBIAEoCRIKCgJpZBgCIAEoCRITCgthbm5vdGF0aW9ucxgDIAMoCWIGcHJvdG8z");
+  fileDesc("ChViYXR1dGEvdGVtcGxhdGUucHJvdG8SBmJhdHV0YSKNAQoZQ2x1c3RlclRlbXBsYXRlUmVjb3JkU3BlYxI4CgdlbnRyaWVzGAEgAygLMicuYmF0dXRhLkNsdXN0ZXJUZW1wbGF0ZVJlY29yZFNwZWMuRW50cnkaNgoFRW50cnkSDAoEdHlwZRgBIAEoCRIKCgJpZBgCIAEoCRITCgthbm5vdGF0aW9ucxgDIAMoCSLJAQoVRGVmZXJyZWRDaGFuZ2VTZXRTcGVjEjQKB2VudHJpZXMYASADKAsyIy5iYXR1dGEuRGVmZXJyZWRDaGFuZ2VTZXRTcGVjLkVudHJ5EiUKBnJ1bl9hcxgCIAEoCzIVLmJhdHV0YS5TdG9yZWRBY2NvdW50GlMKBUVudHJ5EiYKBmNoYW5nZRgBIAEoCzIWLmJhdHV0YS52aWV3LnYxLkNoYW5nZRIiCgVhZnRlchgCIAMoCzITLmJhdHV0YS52aWV3LnYxLlJlZiItChZNYWNoaW5lUmVzZXJ2YXRpb25TcGVjEhMKC21hY2hpbmVfc2V0GAEgASgJYgZwcm90bzM", [file_batuta_account, file_batuta_preview, file_batuta_view]);
 
 /**
  * What the last sync of a cluster template set, as far as the resources do not show it themselves.
@@ -67,4 +73,76 @@ export type ClusterTemplateRecordSpec_Entry = Message<"batuta.ClusterTemplateRec
  */
 export const ClusterTemplateRecordSpec_EntrySchema: GenMessage<ClusterTemplateRecordSpec_Entry> = /*@__PURE__*/
   messageDesc(file_batuta_template, 0, 0);
+
+/**
+ * The changes of a template sync that must wait for a deletion, such as adding a machine in its new
+ * role. The server applies each when its turn has come, and then deletes this resource.
+ *
+ * @generated from message batuta.DeferredChangeSetSpec
+ */
+export type DeferredChangeSetSpec = Message<"batuta.DeferredChangeSetSpec"> & {
+  /**
+   * @generated from field: repeated batuta.DeferredChangeSetSpec.Entry entries = 1;
+   */
+  entries: DeferredChangeSetSpec_Entry[];
+
+  /**
+   * Set by the server: the account that has synced the template.
+   *
+   * @generated from field: batuta.StoredAccount run_as = 2;
+   */
+  runAs?: StoredAccount | undefined;
+};
+
+/**
+ * Describes the message batuta.DeferredChangeSetSpec.
+ * Use `create(DeferredChangeSetSpecSchema)` to create a new message.
+ */
+export const DeferredChangeSetSpecSchema: GenMessage<DeferredChangeSetSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_template, 1);
+
+/**
+ * @generated from message batuta.DeferredChangeSetSpec.Entry
+ */
+export type DeferredChangeSetSpec_Entry = Message<"batuta.DeferredChangeSetSpec.Entry"> & {
+  /**
+   * A CREATE or a DELETE. A creation is dropped if its resource exists by then.
+   *
+   * @generated from field: batuta.view.v1.Change change = 1;
+   */
+  change?: Change | undefined;
+
+  /**
+   * The resources that must be gone first. A deletion is dropped if one of them is kept.
+   *
+   * @generated from field: repeated batuta.view.v1.Ref after = 2;
+   */
+  after: Ref[];
+};
+
+/**
+ * Describes the message batuta.DeferredChangeSetSpec.Entry.
+ * Use `create(DeferredChangeSetSpec_EntrySchema)` to create a new message.
+ */
+export const DeferredChangeSetSpec_EntrySchema: GenMessage<DeferredChangeSetSpec_Entry> = /*@__PURE__*/
+  messageDesc(file_batuta_template, 1, 0);
+
+/**
+ * Keeps machine classes from taking a machine that a DeferredChangeSet will add to a set.
+ *
+ * @generated from message batuta.MachineReservationSpec
+ */
+export type MachineReservationSpec = Message<"batuta.MachineReservationSpec"> & {
+  /**
+   * @generated from field: string machine_set = 1;
+   */
+  machineSet: string;
+};
+
+/**
+ * Describes the message batuta.MachineReservationSpec.
+ * Use `create(MachineReservationSpecSchema)` to create a new message.
+ */
+export const MachineReservationSpecSchema: GenMessage<MachineReservationSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_template, 2);
 
