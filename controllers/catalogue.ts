@@ -71,6 +71,7 @@ import { podRestartStatusController } from "./lifecycle/rotation/pod_restart_sta
 import { secretRotationController } from "./lifecycle/rotation/secret_rotation.ts";
 import { clusterBootstrapStatusController } from "./clusters/cluster_bootstrap_status.ts";
 import { clusterConfigVersionController } from "./clusters/cluster_config_version.ts";
+import { deferredChangesController } from "./clusters/deferred_changes.ts";
 import { clusterEndpointController } from "./clusters/cluster_endpoint.ts";
 import { clusterMachineController } from "./clusters/cluster_machine.ts";
 import { clusterMachineIdentityController } from "./clusters/cluster_machine_identity.ts";
@@ -304,6 +305,7 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     clusterMachineIdentityController(),
     clusterMachineStatusController(adapters),
     machineSetNodeController(adapters),
+    deferredChangesController(adapters),
     machineSetStatusController(adapters),
     ...providerControllers(adapters),
     etcdRosterController(adapters),

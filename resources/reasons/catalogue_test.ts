@@ -35,7 +35,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     WaitingForFinalizers WaitingForHealthBaseline WaitingForHealthyMachine WaitingForMachineData
     WaitingForProviderPowerOn WaitingForProviderWipe WaitingForProvisionedMachines
     WaitingForReconnect WaitingForRolloutSlot WaitingForUpgradeOrder WaitingToDeprovision
-    WaitingToLeave WaitingForEtcdJoin EtcdDefragmenting`,
+    SyncWaitsForDeletion WaitingToLeave WaitingForEtcdJoin EtcdDefragmenting`,
   blocked: `
     ChangeFailedOnCanary PatchHeld AllClustersPaused RolloutPaused
     KubernetesAPIDown
@@ -108,7 +108,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     EtcdQuorumLost EtcdNoSpace EtcdCorrupt EtcdNearQuota
     WorkloadWithoutRoom FirewallBlocksWorkload HealthCheckIneffective
     ServerClockSkew WireGuardUnreachable ServerNameNotResolved ServerCertificateExpired
-    SiteUnreachable ClusterUnreachable
+    SiteUnreachable ClusterUnreachable SyncRefused CoreDNSUnavailable
     DiskKeyNotStored ImagesNeedServer ClockUnconfirmed`,
 };
 

@@ -35,6 +35,25 @@ export const ClusterReason = defineReasons({
     description: "No machine joins a cluster or a machine set that is being deleted.",
     outlook: "No action is needed.",
   },
+  SyncWaitsForDeletion: {
+    severity: "progress",
+    message: (next: string, blocker: string) =>
+      `the template's sync ${next} after the deletion of ${blocker}`,
+    description: "A machine that changes its role must leave its old set first, and a machine " +
+      "keeps its patches until it has left.",
+    outlook: "Batuta applies the remaining changes by itself.",
+  },
+  SyncRefused: {
+    severity: "actionRequired",
+    message: (cause: string) => `the rest of the template's sync is refused: ${cause}`,
+    description: "The changes that waited for a deletion are no longer valid or permitted.",
+    remedies: [
+      step(
+        "Fix the cause, or sync the template again, which replaces these changes.",
+        INSTALL_DISK,
+      ),
+    ],
+  },
   TalosVersionNotOffered: {
     severity: "actionRequired",
     message: (version: string) => `Talos version "${version}" is not offered by this server`,

@@ -144,6 +144,13 @@ export const DoctorReason = defineReasons({
       NO_LOSS,
     ),
   ),
+  CoreDNSUnavailable: finding(
+    "The machines of a new cluster are ready, but its pods have no DNS.",
+    step(
+      "Look for pods that do not start. The pod network (CNI) or the registry may be failing.",
+      NO_LOSS,
+    ),
+  ),
   CoreDNSOnOneNode: finding(
     "All CoreDNS replicas run on one node. If it fails, pods have no DNS until Kubernetes replaces them, five minutes later.",
     {

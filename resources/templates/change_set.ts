@@ -38,8 +38,9 @@ import {
   type TemplateRecord,
 } from "./record.ts";
 import type { RenderedResource } from "./render.ts";
-import { secretDeletions, secretWrites } from "./secret_changes.ts";
-import type { TemplateChange } from "./template_change.ts";
+import { deferredSecretDeletions, secretDeletions, secretWrites } from "./secret_changes.ts";
+import { type DeferredChange, deletionOf, type TemplateChange } from "./template_change.ts";
+import { type Moves, rankOf } from "./sync_order.ts";
 import { isRemovalCancelable, withoutRemoval } from "../cluster/node_removal.ts";
 import { ClusterConfigVersionContract } from "../cluster/contract.ts";
 import { KubernetesManifestGroup, withoutPosition } from "../kubernetes/manifests.ts";
@@ -63,7 +64,9 @@ export interface ChangeSet {
   readonly wipes: readonly Wipe[];
   /** The hand-made resources that the sync leaves alone. */
   readonly kept: readonly Ref[];
-  /** If there are any, the template must be synced again once these resources are gone. */
+  /** The changes that cannot be written yet. */
+  readonly deferred: readonly DeferredChange[];
+  /** The resources that must be gone before all of those can be written. */
   readonly waitsFor: readonly Metadata[];
 }
 
@@ -74,9 +77,6 @@ export interface SyncOptions {
   /** As a git source does, keeps the patch releases of a channel only if the template asks for it. */
   readonly pinsVersions?: boolean;
 }
-
-/** The workers that change their set in place, and their new and old sets. */
-type Moves = Readonly<Record<"machines" | "sets" | "oldSets", Set<string>>>;
 
 function isRunning({ phase }: Metadata): boolean {
   return phase === "running";
@@ -103,29 +103,12 @@ function releaseOf({ metadata, protoSpec }: StoredResource): TemplateChange[] {
   return [{ verb: "update", resource }];
 }
 
-/**
- * Creates and updates come before deletions, so that a cluster grows before it shrinks. The changes
- * of all patches are adjacent, so that the server commits them together: a renumbered patch must
- * never apply twice or not at all. For the same reason, moved machines are among the patches, which
- * may follow them to their new set. So is the new size of their old set, which would else refill.
- */
-function rankOf({ verb, resource: { metadata } }: TemplateChange, moved: Moves): number {
-  const patchRank = TEMPLATE_TYPES.indexOf(ConfigPatch);
-  if (metadata.type === MachineSetNode.type && moved.machines.has(metadata.id)) return patchRank;
-  if (metadata.type === MachineSet.type && moved.sets.has(metadata.id)) return patchRank - 0.5;
-  const isOldSet = metadata.type === MachineSet.type && moved.oldSets.has(metadata.id);
-  if (isOldSet && verb === "update") return patchRank;
-  const rank = TEMPLATE_TYPES.indexOf(typeOf(metadata));
-  const isLate = verb === "delete" && metadata.type !== ConfigPatch.type;
-  return isLate ? 2 * TEMPLATE_TYPES.length - rank : rank;
-}
-
 class Comparison {
   readonly changes: TemplateChange[] = [];
   readonly wipes: Wipe[] = [];
   readonly moved: Moves = { machines: new Set(), sets: new Set(), oldSets: new Set() };
   readonly kept: Ref[] = [];
-  readonly waitsFor = new Map<string, Metadata>();
+  readonly deferred: DeferredChange[] = [];
   readonly faults: Fault[] = [];
   /** The entries of resources whose deletion is postponed. */
   readonly postponed: RecordEntry[] = [];
@@ -156,12 +139,7 @@ class Comparison {
   }
 
   #delete(metadata: Metadata): void {
-    const resource = { metadata, protoSpec: new Uint8Array(), yamlSpec: "" };
-    this.changes.push({ verb: "delete", resource });
-  }
-
-  #waitFor(metadata: Metadata): void {
-    this.waitsFor.set(keyOf(metadata), metadata);
+    this.changes.push(deletionOf(metadata));
   }
 
   /** A worker changes its set in place, unless either set is being deleted already. */
@@ -223,26 +201,27 @@ class Comparison {
     return stored.owner === "" ? undefined : `is managed by ${stored.owner}`;
   }
 
-  /** The resource that must be gone before a wanted resource can be created. */
-  #blockerOf(wanted: Metadata, stored: Metadata | undefined): Metadata | undefined {
+  /** The resources that must be gone before a wanted resource can be created. */
+  #blockersOf(wanted: Metadata, stored: Metadata | undefined): Metadata[] {
     const isKept = stored && isRemovalCancelable(stored) && this.#isOwn(stored) &&
       !this.#leaving.has(stored.id);
-    if (stored !== undefined && !isRunning(stored) && !isKept) return stored;
-    if (wanted.type !== MachineSetNode.type) return undefined;
-    return this.#leaving.get(wanted.id) ??
-      this.#leaving.get(wanted.labels[LABEL_MACHINE_SET] ?? "");
+    const itself = stored !== undefined && !isRunning(stored) && !isKept ? stored : undefined;
+    if (wanted.type !== MachineSetNode.type) return itself ? [itself] : [];
+    const set = this.#leaving.get(wanted.labels[LABEL_MACHINE_SET] ?? "");
+    return [itself ?? this.#leaving.get(wanted.id), set].flatMap((each) => each ?? []);
   }
 
   write(wanted: RenderedResource, { pinsVersions = false }: SyncOptions): void {
     const { metadata, protoSpec, source } = wanted;
     const stored = asInCluster(this.#existing.get(keyOf(metadata)), metadata);
     const conflict = stored && this.#conflictOf(stored.metadata);
-    const blocker = this.#blockerOf(metadata, stored?.metadata);
+    const after = this.#blockersOf(metadata, stored?.metadata);
     if (conflict !== undefined) {
       const name = `${typeOf(metadata).display.displayType} "${metadata.id}"`;
       this.faults.push({ ...source, message: `${name} ${conflict}` });
-    } else if (blocker !== undefined) {
-      this.#waitFor(blocker);
+    } else if (after.length > 0) {
+      const resource = { metadata, protoSpec, yamlSpec: "" };
+      this.deferred.push({ verb: "create", resource, source, after });
     } else if (stored !== undefined) {
       const kept = isRunning(stored.metadata)
         ? undefined
@@ -263,8 +242,9 @@ class Comparison {
     const planes = [...this.#wanted.values()].filter(({ metadata }) => isControlPlane(metadata));
     const set = planes.find(({ metadata }) => metadata.type === MachineSet.type);
     if (set === undefined || fromBinary(MachineSet.schema, set.protoSpec).machineAllocation) return;
+    const leaving = new Set(this.deferred.flatMap(({ after }) => after.map(keyOf)));
     const hasMachine = planes.some(({ metadata }) =>
-      metadata.type === MachineSetNode.type && !this.waitsFor.has(keyOf(metadata))
+      metadata.type === MachineSetNode.type && !leaving.has(keyOf(metadata))
     );
     if (hasMachine || this.wipes.every((wipe) => wipe.set !== set.metadata.id)) return;
     const message = "the control plane would lose all its machines, and etcd with them; " +
@@ -323,7 +303,7 @@ class Comparison {
     const scope = machineOfPatch(metadata) ?? targetOf(metadata.labels);
     const target = this.#leaving.get(scope);
     if (target === undefined || scope === this.#cluster) return this.#delete(metadata);
-    this.#waitFor(target);
+    this.deferred.push({ ...deletionOf(metadata), after: [target] });
     const entry = this.record.get(keyOf(metadata));
     if (entry !== undefined) this.postponed.push(entry);
   }
@@ -357,7 +337,7 @@ export function planSync(
   for (const resource of resources) comparison.write(resource, options);
   comparison.checkControlPlane();
   for (const stored of existing.values()) comparison.removeUnwanted(stored, options);
-  const { changes, wipes, kept, waitsFor, faults, record, postponed, moved } = comparison;
+  const { changes, wipes, kept, deferred, faults, record, postponed, moved } = comparison;
   if (faults.length > 0) throw faultError(faults);
   // New entries are written first and old ones dropped last, so an interrupted sync loses none.
   const final = recordOf([...entriesOf(resources), ...postponed]);
@@ -370,6 +350,7 @@ export function planSync(
   );
   // Secrets are next to the patches, so that the server commits their new values together.
   const patchRank = TEMPLATE_TYPES.indexOf(ConfigPatch);
+  const waitsFor = new Map(deferred.flatMap(({ after }) => after).map((one) => [keyOf(one), one]));
   return {
     cluster,
     changes: [
@@ -382,6 +363,7 @@ export function planSync(
     isInSync: changes.length === 0 && waitsFor.size === 0,
     wipes,
     kept,
+    deferred: [...deferred, ...deferredSecretDeletions(cluster, existing, changes, deferred)],
     waitsFor: [...waitsFor.values()],
   };
 }

@@ -11,7 +11,7 @@ import {
   SOPS_SECRET_PREFIX,
 } from "../config/config_secret.ts";
 import { LABEL_CLUSTER } from "../labels.ts";
-import type { TemplateChange } from "./template_change.ts";
+import { type DeferredChange, deletionOf, type TemplateChange } from "./template_change.ts";
 import { type Existing, keyOf } from "./existing.ts";
 import type { RenderedTemplate } from "./load.ts";
 
@@ -51,13 +51,21 @@ export function secretDeletions(
     else resources.set(keyOf(metadata), metadata);
   }
   return [...before.difference(listed())].filter((name) => name.startsWith(SOPS_SECRET_PREFIX)).map(
-    (name) => ({
-      verb: "delete",
-      resource: {
-        metadata: newMetadata(ConfigSecret, secretId(cluster, name)),
-        protoSpec: new Uint8Array(),
-        yamlSpec: "",
-      },
-    }),
+    (name) => deletionOf(newMetadata(ConfigSecret, secretId(cluster, name))),
   );
+}
+
+/** Deletes the secrets that become unused only with the deferred deletions, after all of those. */
+export function deferredSecretDeletions(
+  cluster: string,
+  existing: Existing,
+  changes: readonly TemplateChange[],
+  deferred: readonly DeferredChange[],
+): DeferredChange[] {
+  const after = deferred.flatMap(({ verb, after }) => verb === "delete" ? after : []);
+  if (after.length === 0) return [];
+  const idOf = ({ resource }: TemplateChange): string => resource.metadata.id;
+  const earlier = new Set(secretDeletions(cluster, existing, changes).map(idOf));
+  return secretDeletions(cluster, existing, [...changes, ...deferred])
+    .filter((change) => !earlier.has(idOf(change))).map((change) => ({ ...change, after }));
 }

@@ -2,6 +2,7 @@
 
 /** One write of a template sync. @module */
 
+import type { Metadata } from "../../lib/cosi/resource.ts";
 import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
 import type { Location } from "./faults.ts";
 
@@ -12,4 +13,14 @@ export interface TemplateChange {
   readonly resource: ResourceDraft;
   /** The line of the template that defines the resource. */
   readonly source?: Location | undefined;
+}
+
+/** A creation or deletion that must wait until other resources are gone. */
+export interface DeferredChange extends TemplateChange {
+  readonly after: readonly Metadata[];
+}
+
+/** The write that deletes a resource. */
+export function deletionOf(metadata: Metadata): TemplateChange {
+  return { verb: "delete", resource: { metadata, protoSpec: new Uint8Array(), yamlSpec: "" } };
 }

@@ -66,6 +66,7 @@ const WRITABLE = [
   "ConfigPatchRequests.omni.sidero.dev",
   "ConfigPatches.omni.sidero.dev",
   "DefaultJoinTokens.omni.sidero.dev",
+  "DeferredChangeSets.batuta.altlinux.org",
   "DisruptionRequests.batuta.altlinux.org",
   "EtcdBackupS3Configs.omni.sidero.dev",
   "EtcdDefragmentations.batuta.altlinux.org",

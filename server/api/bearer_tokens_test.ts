@@ -17,6 +17,7 @@ import { TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterUUID } from "../../resources/cluster/cluster_identity.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
+import { DeferredChangeSet } from "../../resources/templates/deferred.ts";
 import { StagedUpgradeConfig } from "../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { createClient } from "../../lib/rpc/client.ts";
 import { Metadata } from "../../lib/rpc/grpc/metadata.ts";
@@ -171,14 +172,21 @@ Deno.test("a limited token cannot borrow its account's permissions, or revoke it
   await using server = await startTokenServer();
   const { state, authorizer } = server;
   const draft = draftOf(StagedUpgradeConfig, newMetadata(StagedUpgradeConfig, "x"), { spec: {} });
-  const write = async (scope: object) => {
+  const deferred = draftOf(DeferredChangeSet, newMetadata(DeferredChangeSet, "a"), { spec: {} });
+  const write = async (scope: object, written = draft) => {
     const { token } = await server.tokens.create({ account: "ci", ...scope });
     const caller = authorizer.callerFor(authenticateBearer(state, tokenIdOf(token), 0), "");
-    withRunAs({ authorizer, state, types: [StagedUpgradeConfig] }, draft, caller);
+    withRunAs(
+      { authorizer, state, types: [StagedUpgradeConfig, DeferredChangeSet] },
+      written,
+      caller,
+    );
     return token;
   };
   await rejects(write({ clusters: ["a"] }), /limited to a role or to clusters/);
   await rejects(write({ role: "Reader" }), /limited to a role or to clusters/);
+  // Its entries are authorized with the token, so a pipeline of one cluster can sync any template.
+  await write({ clusters: ["a"] }, deferred);
   const [one, other] = [await write({ role: "Operator" }), await write({})];
   const { revoke } = createClient(TokenService, server.withToken(one).channel);
   strictEqual(await outcomeOf(revoke({ id: tokenIdOf(other) })), "notFound");

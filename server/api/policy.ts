@@ -27,6 +27,7 @@ import { createCallerPermissions } from "./caller_permissions.ts";
 import { withOutOfServiceAuthor } from "./out_of_service.ts";
 import { prepareSchemas } from "./provider_schemas.ts";
 import { withRunAs } from "./run_as.ts";
+import { authorizeDeferredChanges } from "./deferred_changes.ts";
 import { authorizeUrlChecks } from "./url_checks.ts";
 import { cancelsRemoval } from "../../resources/cluster/node_removal.ts";
 import { isAdminRisk, RiskAcknowledgement } from "../../resources/risk/risk.ts";
@@ -86,6 +87,7 @@ export function createPolicy(
       if (draft !== undefined) authorizeUrlChecks(authorizer, caller, draft, state);
       if (!isRead(verb)) checkContent(verb, target, draft && corrected(draft));
       if (draft !== undefined) checkImportedSecrets(draft);
+      if (draft !== undefined) authorizeDeferredChanges(authorizer, caller, draft, state);
     },
     complete: (draft, caller) =>
       withRunAs(

@@ -18,6 +18,7 @@ import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
 import type { StateView } from "../../lib/cosi/typed.ts";
 import { type StoredAccount, StoredAccountSchema } from "../../proto/gen/batuta/account_pb.ts";
 import { nameOf } from "../../resources/auth/names.ts";
+import { DeferredChangeSet } from "../../resources/templates/deferred.ts";
 import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 import type { Authorizer } from "./authorizer.ts";
 
@@ -34,7 +35,6 @@ export function principalOfStored(
 
 function chooseAccount(authorizer: Authorizer, caller: Caller, name = ""): Principal {
   const editor = authorizer.principalOf(caller);
-  refuseLimitedBearer(editor);
   if (name === "") return editor;
   authorizer.require(editor, "Admin");
   const named = authorizer.findPrincipal(name);
@@ -71,6 +71,10 @@ export function withRunAs(
     });
   }
   if (!stored || !equals(schema, stored, spec) || !principalOfStored(authorizer, stored.runAs)) {
+    // Each deferred change is authorized with the limits of the token, when it is stored.
+    if (metadata.type !== DeferredChangeSet.type) {
+      refuseLimitedBearer(authorizer.principalOf(caller));
+    }
     const { identity, userId } = chooseAccount(authorizer, caller, spec.account);
     spec.runAs = create(StoredAccountSchema, { name: nameOf(identity), userId });
   }

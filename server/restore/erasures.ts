@@ -63,6 +63,7 @@ import {
   MachineRequestStatus,
 } from "../../resources/provider/machine_request.ts";
 import { RiskAcknowledgement } from "../../resources/risk/risk.ts";
+import { DeferredChangeSet } from "../../resources/templates/deferred.ts";
 import { recordMissedUpgrade } from "./missed_upgrade.ts";
 import type { Difference } from "./newer_versions.ts";
 import { hasFixedSize, listSetNodes, removalCommandOf, sizeToKeep, writeSize } from "./set_size.ts";
@@ -189,6 +190,7 @@ export async function withdrawPermissions(state: StateCore): Promise<void> {
   };
   await remove(NodeForceDestroyRequest);
   await remove(RiskAcknowledgement);
+  await remove(DeferredChangeSet);
   await remove(DisruptionRequest, ({ spec }) => spec.purpose === DisruptionPurpose.REMOVAL);
   for (const request of listResources(state, DisruptionRequest)) {
     if (request.spec.dataDisks.length === 0) continue;

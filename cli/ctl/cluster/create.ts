@@ -24,7 +24,6 @@ import {
   readClusterRequest,
   type TemplateOptions,
 } from "./create_template.ts";
-import { awaitFirstPods } from "./first_pods.ts";
 import { followProgress } from "./progress.ts";
 import type { WaitOptions } from "../wait_options.ts";
 
@@ -108,9 +107,7 @@ export async function runClusterCreate(word: string, options: CreateOptions): Pr
         `cluster ${name} is created; to follow it, run "${sh`batuta ctl cluster status ${name}`}"`,
       );
     }
-    const untilMs = Date.now() + timeoutMs;
     await followProgress({ state, channel }, name, { state: "ready" }, timeoutMs);
-    await awaitFirstPods(state, name, untilMs);
     console.log(
       `cluster ${name} is ready; to use it, run:\n  ${sh`batuta ctl kubeconfig ${name}`}\n  kubectl get nodes`,
     );

@@ -76,7 +76,14 @@ export async function followProgress(
     }
     for (const id of shown.keys()) if (!stages.has(id)) say(`${id}: left the cluster`);
     shown = stages;
-    if (goal.state === "ready") view.milestones.forEach((text) => say(text));
+    if (goal.state === "ready") {
+      view.milestones.forEach((text) => say(text));
+      // With all machines ready, nothing else would say what the command waits for.
+      const [only, ...others] = view.blockers;
+      if (only?.kind === Blocker.READINESS && only.id === "" && others.length === 0) {
+        say(`waiting: ${only.message}`);
+      }
+    }
     for (const { refs, code, reason, needsPerson, nextStep } of view.longWaits) {
       for (const { id } of refs) {
         say(`${id} is waiting: ${reason}`, id + code);
@@ -96,9 +103,11 @@ export async function followProgress(
       findStalled(operations.filter((operation) => isOfGoal(operation, goal))),
   }, display);
   if (ending.outcome !== "timedOut") return checkEnding(ending, "The operation", cluster);
+  const [blocker] = goal.state === "ready" ? ending.progress.blockers : [];
+  const cause = blocker ? ` (${oneLine(names.inText(blocker.message))})` : "";
   throw new CodedError(
     "deadlineExceeded",
-    `Cluster "${cluster}" is not ${goal.state} yet; the server continues, see "${sh`batuta ctl explain cluster ${cluster}`}"`,
+    `Cluster "${cluster}" is not ${goal.state} yet${cause}; the server continues, see "${sh`batuta ctl explain cluster ${cluster}`}"`,
   );
 }
 

@@ -26,11 +26,13 @@ import {
   type SyncOptions,
 } from "../../../resources/templates/change_set.ts";
 import { findChannelVersions } from "../../../resources/templates/channel_versions.ts";
+import { DeferredChangeSet } from "../../../resources/templates/deferred.ts";
 import { keyOf, readExisting, typeOf } from "../../../resources/templates/existing.ts";
 import type { Location } from "../../../resources/templates/faults.ts";
 import type { RenderedTemplate } from "../../../resources/templates/load.ts";
 import { usageError } from "../../usage.ts";
 import { applyChange, planChanges } from "../plan/change_set.ts";
+import { addDeferredProblems, storeDeferred } from "./deferred.ts";
 
 /** What to sync, and the connection. */
 export interface SyncRequest {
@@ -90,7 +92,7 @@ function notesOf({ cluster, wipes, kept, waitsFor }: ChangeSet): Action[] {
   const warnings = [
     kept.length > 0 && `Not created by the template, and therefore kept: ${namesOf(kept)}.`,
     waitsFor.length > 0 &&
-    `The sync has further changes after the deletion of ${namesOf(waitsFor)}.`,
+    `The server applies the rest of the sync after the deletion of ${namesOf(waitsFor)}.`,
   ];
   return [
     ...[...moves].map(([route, moved]) => ({
@@ -106,7 +108,7 @@ function notesOf({ cluster, wipes, kept, waitsFor }: ChangeSet): Action[] {
 
 /** Whether a change only updates the bookkeeping, which users need not see. */
 export function isRecord(ref: Pick<Ref, "type"> | undefined): boolean {
-  return ref?.type === ClusterTemplateRecord.type;
+  return ref?.type === ClusterTemplateRecord.type || ref?.type === DeferredChangeSet.type;
 }
 
 /** Plans a sync. Refusals name the line of the template. A dry run leaves out the bookkeeping. */
@@ -137,12 +139,15 @@ export async function planTemplates(
       .map((each) => ({ change: changeMessageOf(each), source: each.source })),
     ...plain(false),
   ];
-  const changes = steps.map(({ change }) => change);
+  const immediate = steps.map(({ change }) => change);
+  const stored = options.dryRun ? [] : sets.map((set) => storeDeferred(state, set));
+  const changes = [...immediate, ...(await Promise.all(stored)).flat()];
   const plan = await planChanges(channel, changes);
   for (const problem of plan.preview?.problems ?? []) {
     const source = steps[problem.change]?.source;
     if (source !== undefined) problem.text = `${source.file}:${source.line}: ${problem.text}`;
   }
+  await addDeferredProblems(channel, plan, immediate, sets);
   plan.preview?.actions.unshift(...sets.flatMap(notesOf), ...downgrades);
   const rotated = new Set(
     plan.resources.flatMap(({ ref, outcome }) =>

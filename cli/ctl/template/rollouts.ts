@@ -2,11 +2,10 @@
 
 /** Reports the rollouts of the clusters that a sync has written. @module */
 
-import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { oneLine } from "../../../lib/base/words.ts";
 import type { ChangeSet } from "../../../resources/templates/change_set.ts";
 import type { Server } from "../answers.ts";
-import { awaitFirstPods } from "../cluster/first_pods.ts";
 import { findLastingStop, followRollout, isCurrent } from "../rollout/follow.ts";
 
 /**
@@ -34,14 +33,6 @@ export async function reportRollouts(
     if (first !== undefined && (waitMs !== undefined || isCurrent(progress) && first.isFailure)) {
       failures.push(`cluster "${cluster}": ${cause || oneLine(first.message)}`);
       isLate ||= waitMs !== undefined && cause === "";
-      continue;
-    }
-    try {
-      if (!isInSync) await awaitFirstPods(server.state, cluster, untilMs);
-    } catch (error) {
-      if (codeOf(error) !== "deadlineExceeded") throw error;
-      failures.push(formatError(error));
-      isLate = true;
       continue;
     }
     console.log(`cluster ${cluster} ${isInSync ? "matches its template" : "is ready"}`);

@@ -46,6 +46,7 @@ import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
 import { DOMAIN_SOURCES } from "../../shared/failure_domains.ts";
+import { MachineReservation } from "../../../resources/templates/deferred.ts";
 import { MachineRestoreCheck } from "../../../resources/backup/restore_check.ts";
 
 /**
@@ -61,6 +62,7 @@ export const CANDIDATE_INPUTS = {
     Link,
     MachineClass,
     MachineRequest,
+    MachineReservation,
     MachineRestoreCheck,
     MachineSet,
     MachineSetAllocation,
@@ -173,6 +175,7 @@ export async function whyNotFree(
     return node.labels[LABEL_MACHINE_SET] === set ? "in this set" : "in another set";
   }
   if (await reader.find(MachineRestoreCheck, id)) return "not known to be free since the restore";
+  if (await reader.find(MachineReservation, id)) return "reserved by the sync of a template";
   const madeFor = labels[LABEL_MACHINE_REQUEST_SET];
   if (madeFor && madeFor !== set && await reader.find(MachineSet, madeFor) !== undefined) {
     return "made for another set";

@@ -24,6 +24,7 @@ import {
 } from "../../../resources/machine/maintenance_task.ts";
 import { InfraMachineRegistration } from "../../../resources/provider/infra_machine.ts";
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
+import { MachineReservation } from "../../../resources/templates/deferred.ts";
 import { findDemand, whyNotFree } from "./candidates.ts";
 import { findSupply } from "./supply.ts";
 import { fakeSet, fakeState } from "./testing.ts";
@@ -141,6 +142,7 @@ Deno.test("whyNotFree() names the cause, for a set and for a user", async () => 
     [{ labels: { ...READY, [LABEL_STATIC_MACHINE]: "" }, spec: { connected: false } }, ""],
     [{ arrange: task(Step.INSTALL) }, "being installed or upgraded"],
     [{ arrange: task(Step.DONE) }, ""],
+    [{ arrange: (put) => put(MachineReservation, "m", {}) }, "reserved by the sync of a template"],
     [{ spec: { connected: false } }, "not connected"],
     [{ spec: { maintenance: false } }, "not in maintenance mode"],
     [{ labels: {} }, "not ready to use"],

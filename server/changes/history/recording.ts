@@ -18,6 +18,7 @@ import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { cancelsRemoval } from "../../../resources/cluster/node_removal.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import { permissionsOf } from "../../../resources/permissions.ts";
+import { DeferredChangeSet } from "../../../resources/templates/deferred.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { ChangeHistory } from "./change_history.ts";
 import {
@@ -36,6 +37,8 @@ const KEPT_ADMIN_TYPES: readonly ResourceType[] = [
 /** Join tokens and credentials are not recorded, so that deleting them removes them completely. */
 function isKept(type: ResourceType): boolean {
   if (KEPT_ADMIN_TYPES.includes(type)) return true;
+  // Its changes are recorded when they are applied.
+  if (type === DeferredChangeSet) return false;
   const { read, requiresAuthIfPublic, cluster, provider } = permissionsOf(
     type,
   );

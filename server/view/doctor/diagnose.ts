@@ -35,7 +35,7 @@ import { checkNotifications, checkRecoveryKeys, checkServerBackups } from "./ser
 import { createVersionCheck } from "./version_check.ts";
 import { checkTalosSupport } from "./talos_support.ts";
 import { checkLeases } from "./dhcp_check.ts";
-import { checkDnsPlacement } from "./dns_check.ts";
+import { checkDns } from "./dns_check.ts";
 import { checkHealthChecks } from "./health_check_findings.ts";
 import { checkOtherSoftware } from "./survey_check.ts";
 import { checkOrphans } from "./orphan_check.ts";
@@ -93,7 +93,7 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
       ...checkIndependence(state, cluster),
       ...checkOtherSoftware(state, id),
       ...checkHealthChecks(state, id),
-      ...checkDnsPlacement(state, id),
+      ...checkDns(state, id),
       ...checkControlPlanes(facts, cluster),
       ...checkFailureDomains(state, id),
       ...checkDrains(state, id),

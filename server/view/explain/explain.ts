@@ -33,6 +33,7 @@ import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { IndependenceReason } from "../../../resources/reasons/independence.ts";
 import { ClusterClockStatus } from "../../../resources/risk/independence.ts";
 import { Controller } from "../../../resources/system/meta.ts";
+import { DeferredChangeSet } from "../../../resources/templates/deferred.ts";
 import type { FilteredView } from "../filtered_view.ts";
 import { listDrained } from "../../../resources/maintenance/drains.ts";
 import { isConnected, machineFinder, type Row } from "../fleet/row.ts";
@@ -133,11 +134,14 @@ export class Explainer {
         ...this.#leaf(id, reasonOfDrain(this.#reader.findMachine(id)?.cause)),
         ref: refOf(MachineStatus, id),
       }));
-    // Auto-repair waits at its rules.
-    const rules = refOf(ClusterMaintenance, ref.id);
-    const repair = this.#reader.peek(rules) && await this.#walk.resource(rules);
+    // Auto-repair waits at its rules, and a template's sync at its remaining changes.
+    const requests: Explanation[] = [];
+    for (const type of [ClusterMaintenance, DeferredChangeSet]) {
+      const request = refOf(type, ref.id);
+      if (this.#reader.peek(request)) requests.push(await this.#walk.resource(request));
+    }
     const unawaited = [
-      ...repair?.because.length ? [repair] : [],
+      ...requests.filter(({ because }) => because.length > 0),
       ...this.#ofCluster(ref.id, findingOfQuorum),
       ...this.#ofCluster(ref.id, findingOfLostCluster),
       ...this.#ofCluster(ref.id, findingOfRestore),

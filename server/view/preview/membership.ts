@@ -219,6 +219,11 @@ async function arrivals(
   const outcomes: { how: string; blocker: string }[] = [];
   for (const id of ids) {
     await pause();
+    // Its present configuration and disks say nothing about the time after its wipe.
+    if (peekResource(before, ClusterMachine, id)?.metadata.labels[LABEL_CLUSTER] === cluster) {
+      outcomes.push({ how: "installs Talos and reboots", blocker: "still leaving a set" });
+      continue;
+    }
     // Whoever may add a free machine learns which disk that overwrites.
     const ref = refOf(MachineStatus, id);
     const isHidden = filteredView.look(ref) === "hidden";

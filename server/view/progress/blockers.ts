@@ -61,6 +61,9 @@ import { MachineExtensions, SchematicConfiguration } from "../../../resources/ta
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { MachineDisruptionSpec_Step as Step } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import { ClusterReason } from "../../../resources/reasons/cluster.ts";
+import { ClusterDnsStatus } from "../../../resources/risk/independence.ts";
+import { DeferredChangeSet, MachineReservation } from "../../../resources/templates/deferred.ts";
 import { progressOf } from "./upgrades.ts";
 import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
 import { isPlannedAbsence, staysInCluster } from "../../../resources/cluster/member_state.ts";
@@ -121,6 +124,8 @@ export function listBlockers(
     ofRotation,
     ofReadiness,
     ofSizes,
+    ofDeferredChanges,
+    ofDns,
     ofControllers,
   ]
     .flatMap((find) => find(facts))
@@ -280,4 +285,18 @@ function ofSizes({ state, view }: Facts): RolloutBlocker[] {
     if (allocationOf(set) === undefined || [length, Infinity].includes(sizeOf(set))) return [];
     return blocker(Kind.READINESS, id, `set ${id} has ${length} of ${sizeOf(set)} machines`);
   });
+}
+
+function ofDeferredChanges(facts: Facts): RolloutBlocker[] {
+  const { id } = facts.cluster.metadata;
+  if (peekResource(facts.state, DeferredChangeSet, id)?.metadata.phase !== "running") return [];
+  const wait = waitOf(facts, MachineReservation, id);
+  const message = redactParameters(wait?.reason ?? "the template's sync has further changes");
+  return [blocker(Kind.READINESS, "", message, wait?.severity === "actionRequired")];
+}
+
+/** A Node is Ready once its CNI has written a configuration, even if the CNI then crashes. */
+function ofDns({ state, cluster }: Facts): RolloutBlocker[] {
+  const outage = peekResource(state, ClusterDnsStatus, cluster.metadata.id)?.spec.outage;
+  return outage ? [blocker(Kind.READINESS, "", ClusterReason.CoreDNSNotReady(outage).message)] : [];
 }

@@ -45,6 +45,7 @@ Deno.test("a new cluster is not called ready while no CoreDNS pod starts", async
   const outage = /no CoreDNS pod is ready: coredns-1: ContainerCreating/;
   doesNotMatch(await expectOutput(fixture, create, outage, { outcome: "failed" }), /two is ready/);
   match(await fixture.ctl("explain two"), outage);
+  match(await fixture.refused("cluster status two --wait --timeout 1m"), outage);
   fixture.world.objects.set(DNS_PODS, []);
   fixture.world.objects.set(DNS_DEPLOYMENTS, [{ spec: { replicas: 2 } }]);
   await fixture.wait(1);

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Finishes a template sync. A machine that changes its role joins its new set once it has left the
+ * old one, and a machine's patch is deleted once that machine has left.
+ *
+ * It removes no machine, and overwrites nothing that a user has written in the meantime.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { lookup, many, one } from "../../lib/cosi/inputs.ts";
+import { BlockedError, type PlanMany, StaleRead, wait } from "../../lib/cosi/plan.ts";
+import type { Reader } from "../../lib/cosi/reader.ts";
+import type { Metadata, Ref, Resource, ResourceType } from "../../lib/cosi/resource.ts";
+import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
+import { draftOf } from "../../lib/cosi/typed.ts";
+import { codeOf, formatError } from "../../lib/base/errors.ts";
+import type { Reason } from "../../lib/base/reason.ts";
+import { Code } from "../../lib/rpc/grpc/status.ts";
+import { type Change, Operation } from "../../proto/gen/batuta/preview_pb.ts";
+import {
+  type DeferredChangeSetSpec_Entry as Entry,
+  DeferredChangeSetSpec_EntrySchema as EntrySchema,
+} from "../../proto/gen/batuta/template_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
+import { ClusterReason } from "../../resources/reasons/cluster.ts";
+import { changeMessageOf } from "../../resources/templates/change_messages.ts";
+import {
+  DEFERRED_CHANGES_CONTROLLER,
+  DeferredChangeSet,
+  MachineReservation,
+} from "../../resources/templates/deferred.ts";
+import { TEMPLATE_TYPES, typeOf } from "../../resources/templates/existing.ts";
+import { deletionOf } from "../../resources/templates/template_change.ts";
+import type { ChangePort } from "../shared/change_port.ts";
+
+/** Only the deletions of sets and nodes wake the controller, and any other is short. */
+const POLL_MS = 5_000;
+
+type Presence = "running" | "leaving" | "gone";
+
+/** An entry, and what has become of its resources. */
+interface Observed {
+  readonly entry: Entry;
+  /** The resource that the entry creates. */
+  readonly created: Metadata | undefined;
+  readonly verdict: "waits" | "due" | "dropped";
+  /** The resources that it still waits for. */
+  readonly leaving: Entry["after"];
+}
+
+async function findMetadata(reader: Reader<ResourceType>, ref: Ref): Promise<Metadata | undefined> {
+  return (await reader.find(typeOf(ref), ref.id))?.metadata;
+}
+
+/** The nodes of a deleted set are deleted one by one, so they are leaving while they still run. */
+async function presenceOf(reader: Reader<ResourceType>, ref: Ref): Promise<Presence> {
+  const stored = await findMetadata(reader, ref);
+  if (stored === undefined) return "gone";
+  const set = stored.type === MachineSetNode.type
+    ? (await reader.find(MachineSet, stored.labels[LABEL_MACHINE_SET] ?? ""))?.metadata
+    : stored;
+  return stored.phase === "running" && set?.phase === "running" ? "running" : "leaving";
+}
+
+/** Whether a deletion still has a target. Its ID may belong to another cluster by now. */
+async function canDelete(reader: Reader<ResourceType>, ref: Ref, cluster: string) {
+  if (!TEMPLATE_TYPES.some(({ type }) => type === ref.type)) return true;
+  const stored = await findMetadata(reader, ref);
+  return stored !== undefined && (stored.labels[LABEL_CLUSTER] ?? cluster) === cluster;
+}
+
+async function observe(
+  reader: Reader<ResourceType>,
+  entry: Entry,
+  cluster: string,
+): Promise<Observed> {
+  const { change, after } = entry;
+  const created = change?.operation === Operation.CREATE
+    ? RawResource.fromWire(change.resource).metadata
+    : undefined;
+  const presences = await Promise.all(after.map((ref) => presenceOf(reader, ref)));
+  const leaving = after.filter((_, index) => presences[index] === "leaving");
+  // A resource that runs again was kept by a canceled removal, or was created by somebody else.
+  const isDropped = created === undefined
+    ? presences.includes("running") || !change?.ref || !await canDelete(reader, change.ref, cluster)
+    : await presenceOf(reader, created) === "running";
+  const verdict = isDropped ? "dropped" : leaving.length > 0 ? "waits" : "due";
+  return { entry, created, verdict, leaving };
+}
+
+function describeWait(waiting: readonly Observed[]): Reason | undefined {
+  const { created, leaving: [blocker] = [] } =
+    waiting.find(({ created }) => created?.type === MachineSetNode.type) ?? waiting[0] ?? {};
+  if (blocker === undefined) return undefined;
+  const next = created?.type === MachineSetNode.type
+    ? `adds machine ${created.id} to set ${created.labels[LABEL_MACHINE_SET]}`
+    : "continues";
+  return ClusterReason.SyncWaitsForDeletion(
+    next,
+    `${typeOf(blocker).display.displayType} ${blocker.id}`,
+  );
+}
+
+/** The action is one change set: the changes that are due, and the list of those that remain. */
+function planDeferredChanges(
+  { metadata, spec }: Resource<typeof DeferredChangeSet>,
+  { cluster, observed }: {
+    readonly cluster: Resource<typeof Cluster> | undefined;
+    readonly observed: readonly Observed[];
+  },
+): PlanMany<typeof MachineReservation, readonly Change[]> {
+  if (cluster === undefined) return wait(ClusterReason.ParentNotFound("cluster", metadata.id));
+  if (cluster.metadata.phase !== "running") {
+    return wait(ClusterReason.ParentBeingDeleted("cluster"));
+  }
+  const outputs = new Map(observed.flatMap(({ created, verdict }) => {
+    if (created?.type !== MachineSetNode.type || verdict === "dropped") return [];
+    const spec = { machineSet: created.labels[LABEL_MACHINE_SET] ?? "" };
+    return [[created.id, { spec, labels: { [LABEL_CLUSTER]: metadata.id } }] as const];
+  }));
+  const waiting = observed.filter(({ verdict }) => verdict === "waits");
+  const reason = describeWait(waiting);
+  const write = { kind: "write", outputs, retryAfterMs: POLL_MS } as const;
+  if (reason !== undefined && waiting.length === observed.length) {
+    return { ...write, waiting: reason };
+  }
+  const entries = waiting.map(({ entry, leaving }) =>
+    create(EntrySchema, { ...entry, after: leaving })
+  );
+  const resource = draftOf(DeferredChangeSet, metadata, { spec: { ...spec, entries } });
+  const rest = entries.length === 0 ? deletionOf(metadata) : { verb: "update" as const, resource };
+  const due = observed.flatMap(({ entry, verdict }) => verdict === "due" && entry.change || []);
+  return { ...write, action: [...due, changeMessageOf(rest)] };
+}
+
+export function deferredChangesController(
+  { changes }: { readonly changes: Pick<ChangePort, "apply"> },
+): Controller {
+  return defineController({
+    name: DEFERRED_CHANGES_CONTROLLER,
+    primary: DeferredChangeSet,
+    inputs: {
+      cluster: one(Cluster),
+      nodes: many(MachineSetNode, LABEL_CLUSTER),
+      sets: many(MachineSet, LABEL_CLUSTER),
+      others: lookup(...TEMPLATE_TYPES),
+    },
+    outputs: MachineReservation,
+    gather: async ({ metadata, spec }, reader) => ({
+      observed: await Promise.all(spec.entries.map((entry) => observe(reader, entry, metadata.id))),
+    }),
+    plan: planDeferredChanges,
+    act: async ({ spec }, due, { signal }) => {
+      const actor = { account: spec.runAs, purpose: "template sync", signal };
+      const { plan, failure } = await changes.apply(due, actor).catch((error) => {
+        if (codeOf(error) !== "permissionDenied") throw error;
+        throw new BlockedError(ClusterReason.SyncRefused(formatError(error)));
+      });
+      const problem = plan?.preview?.problems[0] ?? failure;
+      if (problem === undefined) return;
+      throw problem.code === Code.Aborted
+        ? new StaleRead(problem.text)
+        : new BlockedError(ClusterReason.SyncRefused(problem.text));
+    },
+  });
+}
