@@ -7,6 +7,7 @@ import { parseSeverity, type Reason, SEVERITIES } from "../../lib/base/reason.ts
 import { distinctMessages, wordsOf } from "../../lib/base/words.ts";
 import { EngineReason } from "../../lib/cosi/reasons.ts";
 import { type Resource, writtenMs } from "../../lib/cosi/resource.ts";
+import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import type { ControllerWaitSpec } from "../../proto/gen/batuta/engine_pb.ts";
 import {
   MachineUpgradeSpec_Standing as Upgrade,
@@ -29,6 +30,7 @@ import { storedReason } from "../reasons/catalogue.ts";
 import { ConfigReason } from "../reasons/config.ts";
 import { DisruptionReason } from "../reasons/disruption.ts";
 import { MachineReason } from "../reasons/machine.ts";
+import { RemovalReason } from "../reasons/removal.ts";
 import type { MachineStatus } from "./machine.ts";
 import type { MachineUpgrade } from "./machine_upgrade.ts";
 
@@ -166,7 +168,7 @@ export function conditionOf(given: MachineStateFacts): MachineCondition {
     const untilMs = away?.untilMs ?? Infinity;
     return { state: MachineState.CHANGING, stage, cause: { ...cause, message }, sinceMs, untilMs };
   }
-  if (!spec.connected) return { stage, ...disconnected(facts) };
+  if (!spec.connected) return { stage, ...disconnected({ ...facts, waits }) };
   if (member !== undefined) return { stage, ...memberCondition(member, { ...facts, waits }) };
   if (!isRequested && spec.cluster === "") {
     const cause = spec.lastError ? MachineReason.TalosAPIUnreachable(spec.lastError) : undefined;
@@ -206,24 +208,29 @@ function mostUrgent(waits: readonly ControllerWaitSpec[]): Reason | undefined {
 }
 
 function disconnected(
-  { status, member, upgrade, linkMs, nowMs }: MachineStateFacts,
+  { status, member, upgrade, waits, linkMs, nowMs }: MachineStateFacts,
 ): Omit<MachineCondition, "stage"> {
   // The first event of the new boot can arrive before the machine counts as connected.
   const isBooting = member?.spec.stage === Stage.BOOTING;
   const untilMs = isBooting && upgrade?.spec.step !== UpgradeStep.RETURN
     ? writtenMs(member.metadata) + CONNECT_GRACE_MS
     : linkMs + BOOT_TIMEOUT_MS;
-  if (member && (ENDS_IN_REBOOT.has(member.spec.stage) || isBooting) && nowMs < untilMs) {
+  // A member has the stage "destroying" for its whole removal, but reboots only for its reset.
+  const stuck = waits.find(({ code }) => code === RemovalReason.RemovalBlocked.code);
+  const isUnreset = member?.spec.isRemoved &&
+    (stuck || member.spec.removalStep < RemovalStep.RESET);
+  const isRebooting = member && (ENDS_IN_REBOOT.has(member.spec.stage) || isBooting) && !isUnreset;
+  if (isRebooting && nowMs < untilMs) {
     const cause = isLeaving(member)
       ? MachineReason.MachineInTransition("leaving its cluster")
       : MachineReason.MachineRebooting();
     return { state: MachineState.CHANGING, cause, sinceMs: linkMs, untilMs };
   }
   const isOff = status.spec.powerState === Power.OFF || member?.spec.stage === Stage.SHUTTING_DOWN;
-  const cause = isOff ? MachineReason.MachinePoweredOff() : MachineReason.MachineDisconnected();
+  const absence = isOff ? MachineReason.MachinePoweredOff() : MachineReason.MachineDisconnected();
   return {
     state: MachineState.OFFLINE,
-    cause,
+    cause: stuck && !isOff ? reasonOfWait(stuck) : absence,
     sinceMs: linkMs,
     isDown: status.spec.cluster !== "",
   };
@@ -316,6 +323,7 @@ function memberCondition(
   if (nowMs >= untilMs) {
     return { ...needsYou, cause: MachineReason.MachineUnhealthy(cause.message) };
   }
-  const isDown = hasRun && spec.configUpToDate;
+  // The tunnel of a machine that has shut down counts as connected for a while.
+  const isDown = hasRun && spec.configUpToDate || wasReady && spec.stage === Stage.SHUTTING_DOWN;
   return { ...changing(withoutDialError(cause)), untilMs, isDiagnosed, isDown };
 }

@@ -43,6 +43,7 @@ function entriesOf(
   const ofMachines = machines.flatMap((machine): Entry[] => {
     const { id, phase, checks, isCanary, text, step } = machine;
     const isSilent = phase === "queued" || phase === "done" && isFirst;
+    const isInTurn = machine.state === "active" || machine.state === "blocked" && !isSilent;
     const why = phase === "skipped" ? `: ${text}` : "";
     const line = `${nameOf(machine)}: ${phaseOf(operation, machine)}${why}`;
     const results = checks.filter(({ result }) =>
@@ -56,7 +57,7 @@ function entriesOf(
         )
       ),
       { key: `${key} ${id}`, value: `${phase} ${step}`, lines: isSilent ? [] : [oneLine(line)] },
-      ...isNormal && machine.state === "active" && text !== ""
+      ...isNormal && isInTurn && text !== ""
         ? [{
           key: `${key} ${id} wait`,
           value: text,
@@ -87,7 +88,9 @@ export function createRolloutLog(
   const firstSeen = new Map<string, { readonly value: string; readonly atMs: number }>();
   return ({ operations, secondsLeft }) =>
     // The watch of an earlier patch would interrupt the lines of the present rollout.
-    operations.filter(({ phase }) => phase !== "watching" || operations.length === 1)
+    operations.filter(({ phase }, at) =>
+      phase !== "watching" || at === 0 && operations.every((each) => each.phase === phase)
+    )
       .flatMap((operation) => {
         const key = keyOfOperation(operation, operations);
         return entriesOf(operation, key, secondsLeft, !values.has(key));

@@ -98,7 +98,7 @@ function renderMachines(operation: Operation, isBrief: boolean): string[] {
     .render(shown.map((machine) => [
       nameOf(machine),
       machine.isControlPlane ? "control-plane" : "worker",
-      phaseOf(operation, machine),
+      phaseOf(operation, machine) + (machine.state === "blocked" ? ", waiting" : ""),
       machine.checks.some(({ message }) => message === machine.text) ? "" : machine.text,
     ])).trimEnd().split("\n");
   return [

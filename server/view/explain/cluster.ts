@@ -11,6 +11,18 @@ import type { FilteredView } from "../filtered_view.ts";
 import { diagnose } from "./diagnosis.ts";
 import { createReader, Explainer } from "./explain.ts";
 import { causesOf } from "./problems.ts";
+import type { ExplainReader } from "./walk.ts";
+
+/** The reader of a caller who may read everything. */
+export function readerOfAll(state: StateView, nowMs: number): ExplainReader {
+  const visible: FilteredView = {
+    has: () => true,
+    look: (ref) => state.peek(ref) ?? "missing",
+    peek: (ref) => state.peek(ref),
+    snapshot: (...query) => state.snapshot(...query),
+  };
+  return createReader(state, visible, { waits: new WaitRegistry() }, nowMs);
+}
 
 /** The problems of a cluster and of other resources, for a caller who may read everything. */
 export async function explainCluster(
@@ -19,13 +31,7 @@ export async function explainCluster(
   nowMs: number,
   others: readonly Ref[] = [],
 ): Promise<Obstacle[]> {
-  const visible: FilteredView = {
-    has: () => true,
-    look: (ref) => state.peek(ref) ?? "missing",
-    peek: (ref) => state.peek(ref),
-    snapshot: (...query) => state.snapshot(...query),
-  };
-  const reader = createReader(state, visible, { waits: new WaitRegistry() }, nowMs);
+  const reader = readerOfAll(state, nowMs);
   const explainer = new Explainer(reader);
   const { trees } = await explainer.explainAll([refOf(Cluster, cluster)]);
   for (const ref of others) trees.push(await explainer.explain(ref));

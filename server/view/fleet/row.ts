@@ -147,6 +147,7 @@ const readMember = partOf(ClusterMachineStatus, {
   configUpToDate: true,
   lastConfigError: true,
   isRemoved: true,
+  removalStep: true,
   outOfService: { hadFailed: true },
 });
 const readUpgrade = partOf(MachineUpgrade, {

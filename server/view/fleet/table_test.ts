@@ -35,6 +35,8 @@ import { MaintenanceTask } from "../../../resources/machine/maintenance_task.ts"
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
+import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
 import { findRow } from "./row.ts";
@@ -60,6 +62,8 @@ const READY = put(ClusterMachineStatus, {
   configUpToDate: true,
 });
 const LEAVING = put(ClusterMachineStatus, { stage: Stage.DESTROYING });
+const removed = (removalStep: RemovalStep) =>
+  put(ClusterMachineStatus, { stage: Stage.DESTROYING, isRemoved: true, removalStep });
 const UNHEALTHY = put(ClusterMachineStatus, { stage: Stage.RUNNING }, {
   annotations: { [ANNOTATION_WAS_READY]: "", [ANNOTATION_NOT_READY_REASON]: "no kubelet" },
 });
@@ -80,6 +84,16 @@ const CASES: readonly (readonly [readonly Write[], string, string?])[] = [
     [AWAY, LEAVING],
     "CHANGING the machine is leaving its cluster",
     "OFFLINE the machine is not connected",
+  ],
+  [[AWAY, removed(RemovalStep.DRAIN)], "OFFLINE the machine is not connected"],
+  [
+    [AWAY, removed(RemovalStep.RESET), wait("waiting", RemovalReason.RemovingMachine("reset"))],
+    "CHANGING the machine is leaving its cluster",
+    "OFFLINE the machine is not connected",
+  ],
+  [
+    [AWAY, removed(RemovalStep.RESET), wait("waiting", RemovalReason.RemovalBlocked("start it"))],
+    "OFFLINE start it",
   ],
   [[FREE, put(MachineSetNode, {})], "CHANGING the machine is joining its cluster"],
   [[HERE, READY, wait("declined", EngineReason.NotApplicable("Cannot be"))], "RUNNING "],
@@ -162,6 +176,15 @@ Deno.test("findRow() reports state and reason", async () => {
       now,
       later,
     ]);
+  }
+});
+
+Deno.test("findRow() counts a member as down once it shuts down, but not while it reboots", async () => {
+  for (const [stage, isDown] of [[Stage.SHUTTING_DOWN, true], [Stage.REBOOTING, false]] as const) {
+    const state = createState({ store: openMemoryStore() }, []);
+    const ran = { annotations: { [ANNOTATION_WAS_READY]: "" } };
+    for (const write of [HERE, put(ClusterMachineStatus, { stage }, ran)]) await write(state);
+    deepStrictEqual(findRow(state, "m", Date.now())?.isDown, isDown);
   }
 });
 

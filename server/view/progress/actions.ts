@@ -13,14 +13,16 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";
-import { LABEL_CONNECTED } from "../../../resources/labels.ts";
+import { LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { findHold, isPause } from "../../../resources/maintenance/hold.ts";
 import { describeRollout, patchOfChange } from "../../../controllers/shared/recorded_rollouts.ts";
 import { commandOfVerb, type VerbRequest } from "../../../resources/rollout/verbs.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import type { ProgressFacts } from "./operation.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts";
+import { commandOfButton } from "../../../resources/machine/operation_buttons.ts";
 import { isUndoing } from "./configs.ts";
 import { type Remedy, RemedySchema } from "../../../proto/gen/batuta/view_pb.ts";
 import { listRemedies } from "../remedies/list.ts";
@@ -41,6 +43,21 @@ function nameResume(cluster: string, { target, all, now }: VerbRequest): [string
   if (now) return ["start-now", "Start now"];
   if (target === `${cluster}/config`) return ["retry-patches", "Resume this rollout"];
   return [target === cluster ? "resume" : "resume-rollout", "Resume"];
+}
+
+function cancelRemoval(id: string, name: string): Draft {
+  const command = commandOfButton("Cancel removal", id);
+  return { kind: "cancel-removal", label: `Keep ${name}`, targets: [id], command };
+}
+
+/** A removal can be canceled until its first irreversible step. A cluster's deletion cannot. */
+function listCancellations({ view, cluster }: ProgressFacts, operation: Operation): Draft[] {
+  if (operation.kind !== "leave" || cluster.metadata.phase !== "running") return [];
+  return operation.machines.filter(({ id }) => {
+    const node = view(MachineSetNode).get(id)?.metadata;
+    const set = view(MachineSet).get(node?.labels[LABEL_MACHINE_SET] ?? "");
+    return isRemovalCancelable(node) && set?.metadata.phase === "running";
+  }).map(({ id, name }) => cancelRemoval(id, name));
 }
 
 /** The button that runs the command of a remedy, if the page has one. */
@@ -67,6 +84,11 @@ function buttonOf({ cluster, rows }: ProgressFacts, { args, command }: Remedy): 
     case "cluster window":
       if (target !== "open") return undefined;
       return { kind: "open-window", label: "Open a window now", command };
+    case "machine wipe":
+      return flag === "--cancel" ? cancelRemoval(target, name) : undefined;
+    case "machine replace":
+      if (flag !== "--cancel") return undefined;
+      return { kind: "cancel-replacement", label: `Keep ${name}`, targets, command };
     case "machine uncordon":
       return { kind: verb, label: `Uncordon ${name}`, targets, command };
     case "machine return-to-service":
@@ -183,6 +205,7 @@ function listControls(facts: ProgressFacts, operation: Operation): Draft[] {
       : [],
     ...ofOperation(facts, operation),
     ...listSkips(facts, operation).slice(0, MAX_OF_KIND),
+    ...listCancellations(facts, operation).slice(0, MAX_OF_KIND),
     ...listRolloutPauses(facts, operation).slice(-MAX_OF_KIND),
   ];
 }

@@ -118,8 +118,8 @@ function checksOf(facts: ProgressFacts, kind: string, machine: MachineProgress):
 export function addChecks(facts: ProgressFacts, { kind, machines }: Operation): void {
   if (!isRollout(kind)) return;
   // A machine that has failed at the first step has not got the change.
-  const tested = machines.filter(({ isCanary, state, step }) =>
-    state === "failed" ? step > 0 : isCanary || state === "active"
+  const tested = machines.filter(({ isCanary, state, step, phase }) =>
+    state === "failed" ? step > 0 : isCanary || phase === "applying" || phase === "verifying"
   );
   for (const machine of tested.slice(0, MAX_MACHINES)) {
     machine.checks = checksOf(facts, kind, machine);

@@ -51,6 +51,8 @@ import { isUndo } from "../../../controllers/rollout/records/undo.ts";
 
 const [APPLYING, VERIFYING] = [0, 1];
 const STEPS = stepsOf("Applying", "Health check", "Ready");
+/** The status of each patch says that it is watched, so more finished rollouts need no card. */
+const MAX_WATCHED = 3;
 const KINDS = [Kind.PATCH, Kind.SECRET, Kind.SETTINGS, Kind.CONFIG];
 
 /** The patches that have reached their machines and are still watched, and until when. */
@@ -66,7 +68,7 @@ export function readWatch(
 
 /**
  * One operation for the changes that have failed, one for the held ones, and one for those that
- * proceed together. Without any, the watch of the last patches.
+ * proceed together on the same machines. Without any, one for each of the last patches, newest first.
  */
 export function configOperations(
   facts: ProgressFacts,
@@ -96,7 +98,8 @@ export function configOperations(
     return [
       ...failed ? [describe(failed)] : [],
       ...held ? [{ ...describe(held), ...describeHold(facts, held) }] : [],
-      ...proceeding ? [describe(proceeding)] : [],
+      ...Map.groupBy(proceeding ?? [], ({ records }) => [...records.keys()].sort().join()).values()
+        .map(describe),
     ];
   }
   const ungenerated = others.every(({ kind }) => kind === "manifests")
@@ -108,7 +111,8 @@ export function configOperations(
     change.kind === Kind.PATCH && patches.has(change.subject) &&
     records.values().some(({ received }) => received)
   );
-  return watched.length > 0 ? [{ ...describe(watched), phase: "watching", watchUntilMs }] : [];
+  return watched.slice(-MAX_WATCHED).reverse()
+    .map((each) => ({ ...describe([each]), phase: "watching", watchUntilMs }));
 }
 
 /** While another change passes a hold, a patch also waits on the machines that have that change. */

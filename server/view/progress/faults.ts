@@ -13,7 +13,9 @@ import {
   ObstacleSchema,
 } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
-import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
+import { ClusterReason } from "../../../resources/reasons/cluster.ts";
+import { applyWaits } from "./waits.ts";
+import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
@@ -73,6 +75,15 @@ const NO_BLOCKER_OF_REMOVAL = codesOf(
   RolloutReason.PatchHeld,
   OperationReason.KubernetesUpgradeFailed,
 );
+/** A restore stops etcd on every control plane, and may be the fix of these. */
+const OF_STOPPED_ETCD = codesOf(
+  ClusterReason.ControlPlaneDisconnected,
+  ClusterReason.KubernetesAPIDown,
+  EtcdReason.EtcdMemberUnhealthy,
+  EtcdReason.EtcdQuorumAtRisk,
+  MachineReason.MachineUnhealthy,
+  RolloutReason.LastHealthyApiServer,
+);
 /** These hold one patch, and not those that roll out beside it. */
 const OF_HELD_PATCH = codesOf(
   RolloutReason.PatchHeld,
@@ -105,12 +116,23 @@ export function withRebootGrace({ view, rows }: ProgressFacts, nowMs: number): R
   return new Map([...rows].map(([id, row]) => {
     const member = row.state === State.OFFLINE ? view(ClusterMachineStatus).get(id) : undefined;
     const isRecent = member && nowMs - writtenMs(member.metadata) < SHOW_WAIT_AFTER_MS;
-    return [id, isRecent ? { ...row, state: State.CHANGING } : row];
+    // Only its reset reboots a leaving machine, and the row knows of that.
+    return [id, isRecent && staysInCluster(member) ? { ...row, state: State.CHANGING } : row];
   }));
 }
 
 /** The blockers that are not part of normal progress. */
-export function findProblems(obstacles: readonly Obstacle[], rows: Rows): Obstacle[] {
+export function findProblems(
+  obstacles: readonly Obstacle[],
+  all: Rows,
+  operations: readonly Operation[],
+): Obstacle[] {
+  const restore = operations.find(({ kind }) => kind === "restore");
+  // The user has declared these lost, so the restore does not wait for them.
+  const leftOut = new Set(
+    restore?.machines.flatMap(({ id, state }) => state === "skipped" ? id : []),
+  );
+  const rows = new Map([...all].filter(([id]) => !leftOut.has(id)));
   const away = new Map([...rows].filter(([, { stage }]) => stage === "disconnected"));
   const isRebooting = ({ id }: { id: string }): boolean => away.get(id)?.state === State.CHANGING;
   const lost = new Set(away.keys().filter((id) => !isRebooting({ id })));
@@ -118,6 +140,8 @@ export function findProblems(obstacles: readonly Obstacle[], rows: Rows): Obstac
   const isChanging = isControlPlaneChanging(rows.values());
   const problems = obstacles.filter(({ code, refs, isMissing, isFault }) => {
     if (isMissing || UNRELATED.has(code) || !isFault) return false;
+    const isOfLeftOut = leftOut.size > 0 && refs.every(({ id }) => leftOut.has(id));
+    if (isOfLeftOut || restore && OF_STOPPED_ETCD.has(code)) return false;
     // A wait stays until its controller runs again.
     if (code === MachineReason.MachineDisconnected.code) return refs.some(isLost);
     if (code === RemovalReason.RemovalBlocked.code) return !refs.every(isRebooting);
@@ -126,20 +150,6 @@ export function findProblems(obstacles: readonly Obstacle[], rows: Rows): Obstac
   // A cluster's status repeats the problems of its machines.
   const ofMachines = new Set(problems.flatMap(({ machine, code }) => machine ? [code] : []));
   return problems.filter(({ machine, code }) => machine !== "" || !ofMachines.has(code));
-}
-
-/** The state and reason that the fleet shows take precedence over normal progress. */
-function markMachines({ kind, machines }: Operation, rows: Rows): void {
-  for (const machine of machines.filter(({ state }) => state === "active" || state === "waiting")) {
-    const { state, reason = "" } = rows.get(machine.id) ?? {};
-    // A machine is often removed because it is broken. Its removal reports its own faults.
-    // A new configuration or a reboot may be the fix of a machine.
-    const hasOwnFaults = ["leave", "config", "reboot"].includes(kind);
-    if (state !== State.OFFLINE && (state !== State.NEEDS_YOU || hasOwnFaults)) continue;
-    machine.state = state === State.OFFLINE ? "blocked" : "failed";
-    if (machine.state === "failed" && !isRollout(kind)) machine.phase = "failed";
-    machine.text = reason.replaceAll("<machine>", () => machine.name);
-  }
 }
 
 /** The step that a problem stops; `undefined` if it is about another machine. */
@@ -191,12 +201,13 @@ function isOutdated({ code }: Obstacle, operations: readonly Operation[]): boole
 
 /** Counts the steps and adds each problem to the step that it stops. Returns the other problems. */
 export function assignFaults(
+  facts: ProgressFacts,
   operations: Operation[],
   problems: Obstacle[],
   rows: Rows,
 ): Obstacle[] {
   const others: Obstacle[] = [];
-  for (const operation of operations) if (!operation.isQueued) markMachines(operation, rows);
+  for (const operation of operations) if (!operation.isQueued) applyWaits(facts, operation, rows);
   for (const problem of problems) {
     if (isOutdated(problem, operations)) continue;
     const step = locate(problem, operations);

@@ -38,7 +38,12 @@ function check(
     });
   });
   const operations = listOperations(facts);
-  const others = assignFaults(operations, findProblems(all, facts.rows), facts.rows);
+  const others = assignFaults(
+    facts,
+    operations,
+    findProblems(all, facts.rows, operations),
+    facts.rows,
+  );
   const [operation] = operations;
   ok(operation);
   return {
@@ -124,7 +129,7 @@ Deno.test("an upgrade's failure is a fault only while a machine has failed", () 
     const { operation } = check([]);
     const machines = operation.machines.map((machine) => ({ ...machine, state }));
     const upgrade = { ...operation, kind: "talos", machines } as const;
-    const others = assignFaults([upgrade], [failure], new Map());
+    const others = assignFaults(factsOf([]), [upgrade], [failure], new Map());
     return [upgrade.steps.flatMap(({ faults }) => faults).length, others.length];
   });
   deepStrictEqual(counts, [[1, 0], [0, 0]]);

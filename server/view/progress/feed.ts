@@ -104,7 +104,8 @@ export function progressFeed(
   });
 }
 
-async function describeCluster(
+/** The progress of a cluster at one moment, with the details that the reader may see. */
+export async function describeCluster(
   sources: RolloutSources,
   reader: ExplainReader,
   id: string,
@@ -142,7 +143,7 @@ async function describeCluster(
   const causes = isIdle ? [] : causesOf(await new Explainer(reader).explain(refOf(Cluster, id)));
   const problems = groupProblems(withServerFaults(reader, causes), nowMs);
   const obstacles = await withRemedies(reader, problems.slice(0, MAX_PROBLEMS));
-  const others = assignFaults(operations, findProblems(obstacles, rows), rows);
+  const others = assignFaults(facts, operations, findProblems(obstacles, rows, operations), rows);
   for (const operation of operations) {
     conclude(facts, operation, obstacles);
     await addActions(facts, operation);

@@ -6,13 +6,15 @@ import { instantMs, type Resource, writtenMs } from "../../../lib/cosi/resource.
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import { isDetaching, isImporting } from "../../../resources/cluster/adoption.ts";
-import {
-  ClusterBootstrapStatus,
-  ClusterStatus,
-} from "../../../resources/cluster/cluster_statuses.ts";
+import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
-import { ANNOTATION_ETCD_HEALTH, ANNOTATION_WAS_READY } from "../../../resources/labels.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { surplusOf } from "../../../resources/cluster/set_allocation.ts";
+import {
+  ANNOTATION_ETCD_HEALTH,
+  ANNOTATION_WAS_READY,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
 import {
   DONE,
   isControlPlane,
@@ -51,14 +53,19 @@ function createdMs({ metadata }: Node): number {
   return instantMs(metadata.created);
 }
 
-function joinPosition(member: Member | undefined, isBootstrapped: boolean): Position {
+function joinPosition(
+  member: Member | undefined,
+  isBootstrapped: boolean,
+  isAway: boolean,
+): Position {
   const at = (step: number, text: string): Position => ({ state: "active", step, text });
   if (member?.spec.ready) return DONE;
   if (member === undefined || [Stage.UNKNOWN, Stage.CONFIGURING].includes(member.spec.stage)) {
     return at(INSTALLING, "applying the configuration");
   }
   const { stage } = member.spec;
-  if (stage === Stage.INSTALLING) return at(INSTALLING, "writing Talos to the disk");
+  // An installation ends in a reboot, whose event can be lost.
+  if (stage === Stage.INSTALLING && !isAway) return at(INSTALLING, "writing Talos to the disk");
   if (stage !== Stage.BOOTING && stage !== Stage.RUNNING) {
     return at(BOOTING, "starting the installed system");
   }
@@ -85,6 +92,17 @@ function listJoining(nodes: readonly Node[], isNew: (node: Node) => boolean): No
   return sorted.slice(first);
 }
 
+/** The machines that sets lack. The cluster's status would still have the size before a scale-down. */
+function countMissing({ view }: ProgressFacts, nodes: readonly Node[]): number {
+  const bySet = Map.groupBy(
+    nodes.map(({ metadata }) => metadata),
+    ({ labels }) => labels[LABEL_MACHINE_SET],
+  );
+  return [...view(MachineSet)].filter(([, { metadata }]) => metadata.phase === "running")
+    .map(([id, set]) => -surplusOf(set, bySet.get(id) ?? []))
+    .reduce((sum, lacking) => lacking > 0 && isFinite(lacking) ? sum + lacking : sum, 0);
+}
+
 /** The creation of the cluster, or the addition of machines. */
 export function joinOperation(facts: ProgressFacts): OperationDraft | undefined {
   const { cluster: { metadata }, view } = facts;
@@ -94,14 +112,17 @@ export function joinOperation(facts: ProgressFacts): OperationDraft | undefined 
     !members.get(id)?.spec.ready &&
     !(ANNOTATION_WAS_READY in (members.get(id)?.metadata.annotations ?? {}));
   const all = [...view(MachineSetNode).values()].filter((one) => one.metadata.phase === "running");
-  const requested = view(ClusterStatus).get(metadata.id)?.spec.machines?.requested ?? 0;
-  const missing = Math.max(0, requested - all.length);
+  const missing = countMissing(facts, all);
   const nodes = listJoining(all, isNew);
   if (nodes.length + missing === 0) return undefined;
   const isBootstrapped = view(ClusterBootstrapStatus).get(metadata.id)?.spec.bootstrapped === true;
   const machines = nodes.map((node) =>
     machineAt(facts, node, {
-      ...joinPosition(members.get(node.metadata.id), isBootstrapped),
+      ...joinPosition(
+        members.get(node.metadata.id),
+        isBootstrapped,
+        facts.rows.get(node.metadata.id)?.stage === "disconnected",
+      ),
       sinceMs: createdMs(node),
     })
   );
@@ -126,21 +147,19 @@ const REMOVAL_STEPS = [
 ];
 const DELETION_STEPS = stepsOf("Preparing", "Wiping", "Deleted");
 
-/** For each stored step: its index in a removal, its index in a deletion, and its description. */
-const REMOVAL_POSITIONS = new Map<RemovalStep, readonly [number, number, string]>([
-  [RemovalStep.CORDON, [0, 0, "cordoning the node"]],
-  [RemovalStep.DRAIN, [0, 0, "evicting pods"]],
-  [RemovalStep.ETCD, [1, 0, "removing the member"]],
-  [RemovalStep.RESET, [2, 1, "erasing the disk and rebooting"]],
-  [RemovalStep.NODE, [3, 2, "deleting the node"]],
-  [RemovalStep.END, [3, 2, "finishing"]],
+/** For each stored step, its index in a removal and in a deletion. The stored wait describes it. */
+const REMOVAL_POSITIONS = new Map<RemovalStep, readonly [number, number]>([
+  [RemovalStep.CORDON, [0, 0]],
+  [RemovalStep.DRAIN, [0, 0]],
+  [RemovalStep.ETCD, [1, 0]],
+  [RemovalStep.RESET, [2, 1]],
+  [RemovalStep.NODE, [3, 2]],
+  [RemovalStep.END, [3, 2]],
 ]);
 
 function leavePosition(member: Member, isDeletion: boolean): Position {
-  const [inRemoval, inDeletion, text = ""] = REMOVAL_POSITIONS.get(member.spec.removalStep) ?? [];
-  const step = isDeletion ? inDeletion : inRemoval;
-  if (step === undefined) return { state: "waiting", step: 0 };
-  return { state: "active", step, text };
+  const step = REMOVAL_POSITIONS.get(member.spec.removalStep)?.[Number(isDeletion)];
+  return step === undefined ? { state: "waiting", step: 0 } : { state: "active", step };
 }
 
 /** The deletion of the cluster, or the removal of machines. A removed machine is not listed. */

@@ -122,8 +122,11 @@ export function summarize(machines: readonly MachineProgress[], word: string, mi
 
 /** The index of the step at which the operation works, or waits. */
 export function currentStepOf({ machines, steps, missing }: Operation): number {
+  // A machine that is blocked in its turn keeps the operation at its step.
+  const stateOf = ({ state, phase }: MachineProgress): string =>
+    state === "blocked" && phase !== "queued" ? "active" : state;
   const firstOf = (state: Position["state"]): number =>
-    machines.reduce((low, one) => one.state === state ? Math.min(low, one.step) : low, Infinity);
+    machines.reduce((low, one) => stateOf(one) === state ? Math.min(low, one.step) : low, Infinity);
   const first = (["failed", "active", "blocked", "waiting"] as const).map(firstOf).find(isFinite);
   return first ?? (missing > 0 ? 0 : steps.length - 1);
 }

@@ -26,7 +26,7 @@ import {
 } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
   KubernetesRollout,
   KubernetesUpgradeStatus,
@@ -36,6 +36,7 @@ import {
   ANNOTATION_IMPORT_IN_PROGRESS,
   ANNOTATION_MANIFEST_STEP,
   ANNOTATION_WAS_READY,
+  LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
@@ -95,12 +96,13 @@ Deno.test("a creation puts each machine on its step, and counts from the cluster
 });
 
 Deno.test("scaling to 500 machines counts those of the request, ready or not yet allocated", () => {
+  const labels = { [LABEL_MACHINE_SET]: "s" };
   const added = Array.from({ length: 490 }, (_, index) => {
     const created = at(5_000 + Math.floor(index / 10));
-    return machineOf(`n${index}`, index < 200 ? "ready" : Stage.BOOTING, {}, { created });
+    return machineOf(`n${index}`, index < 200 ? "ready" : Stage.BOOTING, {}, { created, labels });
   });
-  const status = resourceOf(ClusterStatus, "prod", { machines: { requested: 500 } });
-  const [scaling] = listOperations(factsOf([...RUNNING, status, ...added.flat()]));
+  const set = resourceOf(MachineSet, "s", { machineAllocation: { machineCount: 497 } });
+  const [scaling] = listOperations(factsOf([...RUNNING, set, ...added.flat()]));
   deepStrictEqual([scaling?.title, scaling?.summary, scaling?.startedMs, scaling?.detail], [
     "Adding machines",
     "200 of 497 machines ready",
@@ -108,6 +110,15 @@ Deno.test("scaling to 500 machines counts those of the request, ready or not yet
     "waiting for 7 more machines",
   ]);
   strictEqual(stepLines(scaling).at(-1), "Ready pending 200/497");
+});
+
+Deno.test("a scale-down adds no machine, although the cluster's status has the old size", () => {
+  const operations = listOperations(factsOf([
+    ...RUNNING,
+    ...machineOf("w2", "ready", {}, { phase: "tearingDown" }),
+    resourceOf(ClusterStatus, "prod", { machines: { requested: 4 } }),
+  ]));
+  deepStrictEqual(operations.map(({ title }) => title), ["Removing machines"]);
 });
 
 Deno.test("a removal and a deletion follow the stored step of each machine", () => {

@@ -31,6 +31,9 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
+import { Controller } from "../../../resources/system/meta.ts";
 import { assignFaults } from "./faults.ts";
 import type { ProgressFacts } from "./operation.ts";
 import { listOperations } from "./operations.ts";
@@ -90,7 +93,7 @@ function derive(
 ) {
   const facts: ProgressFacts = { ...factsOf(resources), ...own };
   const operations = listOperations(facts);
-  assignFaults(operations, problems, facts.rows);
+  assignFaults(facts, operations, problems, facts.rows);
   for (const operation of operations) conclude(facts, operation);
   const [operation] = operations;
   return {
@@ -233,6 +236,46 @@ Deno.test("a finished patch is watched, and a locked machine keeps no rollout op
   const partial = derive(patching({ ...passed, w3: { isSkipped: true } }));
   strictEqual(partial.operation, undefined);
   deepStrictEqual(partial.patches, ["partial: on 2 of 3 machines; skipped: host-w3"]);
+});
+
+Deno.test("rollouts to different machines, and finished ones, have their own titles and counts", () => {
+  const headlinesOf = (record: RolloutInit["machines"][string], ...more: Resources) =>
+    derive([
+      ...patching({ cp1: record, w1: record, w2: record }, {
+        spec: {
+          change: { kind: Kind.PATCH, subject: "kub" },
+          cause: { ...CAUSE, id: "kub", name: "kub" },
+          started: at(2_100),
+        },
+        machines: { w1: record, w2: record },
+      }),
+      ...more,
+    ]).headlines;
+  deepStrictEqual(headlinesOf(Phase.QUEUED), [
+    "Rolling out patch no-forward: 0 of 3 machines done",
+    "Rolling out patch kub: 0 of 2 machines done",
+  ]);
+  const watch = resourceOf(RolloutWatch, "prod", { machines: [{ changes: ["p@1", "kub@1"] }] });
+  deepStrictEqual(headlinesOf({ phase: Phase.PASSED, queued: at(2_100), received: at(2_200) }, watch), [
+    "Patch kub is rolled out to 2 machines, and is watched for late failures",
+    "Patch no-forward is rolled out to 3 machines, and is watched for late failures",
+  ]);
+});
+
+Deno.test("any wait of the machine's own controller blocks it, and no wait of another", () => {
+  const stateWith = (output: ResourceType) => {
+    const wait = { controller: "c", itemId: "w1", state: "waiting", severity: "blocked" };
+    const { operation } = derive([
+      ...patching({ w1: Phase.APPLYING }),
+      resourceOf(Controller, "c", { output: { type: output.type } }),
+      resourceOf(ControllerWait, "c/w1", { ...wait, code: "NewReason", reason: "it is held" }, {
+        labels: { [LABEL_ITEM_ID]: "w1" },
+      }),
+    ], { problems: [obstacle("NewReason", "w1")] });
+    return [operation?.phase, operation?.machines[0]?.state, operation?.machines[0]?.text];
+  };
+  deepStrictEqual(stateWith(ClusterMachineConfigStatus), ["blocked", "blocked", "it is held"]);
+  deepStrictEqual(stateWith(MachineUpgrade), ["progressing", "active", ""]);
 });
 
 Deno.test("only a pause without an end needs a person, and only after the running step", async () => {

@@ -40,6 +40,7 @@ import {
   isTalosUpgrading,
   TalosUpgradeStatus,
 } from "../../../resources/talos/talos_version.ts";
+import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { isFailing } from "../../../resources/rollout/machine_rollouts.ts";
 import {
   type MachineRollout,
@@ -94,8 +95,11 @@ function talosPosition(
   const isPulling = spec.step === Step.NONE && spec.standing === UpgradeState.DUE;
   const isAfterReboot = isFailing(record) && spec.step === Step.NONE;
   const step = isAfterReboot ? Step.RECOVER : isPulling ? Step.INSTALL : spec.step;
+  // The older upgrade call installs and reboots in one step.
+  const isRebooting = step === Step.INSTALL &&
+    facts.rows.get(id)?.cause?.code === MachineReason.MachineRebooting.code;
   return positionOfRecord(facts, id, record, {
-    step: TALOS_POSITIONS[step],
+    step: TALOS_POSITIONS[isRebooting ? Step.RETURN : step],
     text,
     failure: spec.failure || spec.error,
     sinceMs: instantMs(spec.since),

@@ -34,6 +34,7 @@ import {
   listExternalVersions,
 } from "../../../controllers/safety/config_risk/external_upgrade.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { findOwnWait, OF_FAILED_MACHINE } from "./waits.ts";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
 
 /** A user's decisions. They are read from the cluster, because a wait for them may not exist yet. */
@@ -59,14 +60,6 @@ const STOPPING = codesOf(
   RemovalReason.DrainBlockedByPDB,
   RemovalReason.DrainTimedOut,
   RemovalReason.EvictionRefused,
-);
-
-/** These waits stay for a moment after a correction or a retry. Only the failed machine counts. */
-const OF_FAILED_MACHINE = codesOf(
-  RolloutReason.HealthGateFailed,
-  RolloutReason.PatchRolledBack,
-  RolloutReason.RollbackProposed,
-  UpgradeReason.TalosUpgradeFailed,
 );
 
 const ORDER: Readonly<Record<string, number>> = {
@@ -112,12 +105,21 @@ function findFailure(failed: MachineProgress, faults: readonly Obstacle[]): Obst
 }
 
 /** While a machine is being changed, only its own fault stops the operation. */
-function findBlocker({ kind, machines }: Operation, faults: readonly Obstacle[]) {
+function findBlocker(
+  facts: ProgressFacts,
+  { kind, machines }: Operation,
+  faults: readonly Obstacle[],
+) {
+  const ownCodes = new Set(
+    machines.filter((one) => isActive(one) && one.state === "blocked")
+      .map(({ id }) => findOwnWait(facts, kind, id)?.code),
+  );
   const active = new Set(machines.filter(isActive).map(({ id }) => id));
   const open = new Set(machines.flatMap(({ id, phase }) => phase === "skipped" ? [] : id));
   return faults.find(({ code, machine, refs }) => {
     if (!isRollout(kind)) return true;
-    if (!STOPPING.has(code) || OF_FAILED_MACHINE.has(code) || HOLDS.has(code)) return false;
+    if (!STOPPING.has(code) && !ownCodes.has(code)) return false;
+    if (OF_FAILED_MACHINE.has(code) || HOLDS.has(code)) return false;
     if (code === RolloutReason.MachineLocked.code && kind !== "reboot") return false;
     // These operations have a machine in its turn while they wait for another.
     if (machine === "" && (kind === "kubernetes" || kind === "rotation")) return true;
@@ -155,7 +157,7 @@ function findVerdict(
     nowMs,
     operation: isRollout(kind) ? kind : undefined,
   });
-  const obstacle = findBlocker(operation, faults);
+  const obstacle = findBlocker(facts, operation, faults);
   const isIdle = !machines.some(isActive);
   // A machine finishes its step, but the pause already holds the next. An undo can pass a pause.
   const holdsNext = isPause(hold) && machines.some((one) => one.phase === "queued") &&

@@ -22,6 +22,7 @@ import { Oracle } from "./oracle.ts";
 import { runProvider } from "./provider.ts";
 import { Backups } from "./restore.ts";
 import { User } from "./user.ts";
+import { ViewOracle } from "./views.ts";
 
 /** A run has used up its steps. */
 export class EndlessRun extends Error {}
@@ -50,6 +51,7 @@ export class Site implements AsyncDisposable {
   workloads: Workloads | undefined;
   stepsLeft = Infinity;
   readonly #oracle: Oracle;
+  readonly #views: ViewOracle;
   #watch: AbortController | undefined;
 
   constructor(seed: number, fixed: Partial<Profile> = {}, metrics = noMetrics) {
@@ -58,6 +60,7 @@ export class Site implements AsyncDisposable {
     this.user = new User(this);
     this.ledger = new Ledger(world, (id) => world.profile.hasRepair && this.#oracle.hasFault(id));
     base.judge = this.#oracle = new Oracle(world, this.user, this.ledger);
+    this.#views = new ViewOracle(base);
     base.metrics = metrics;
     base.serveCli();
     base.extraControllers = [
@@ -96,6 +99,7 @@ export class Site implements AsyncDisposable {
     this.backups.scrapForgottenMachines();
     if (world.chance.happens(world.renameRate)) rebootNewMachine(world);
     await base.step(ms);
+    await this.#views.check();
   }
 
   /**

@@ -157,6 +157,11 @@ export class Server {
     return this.#runtime.waits.list();
   }
 
+  /** The work that the controllers have not stored yet. */
+  get runtime(): Pick<Runtime, "progressOf"> {
+    return this.#runtime;
+  }
+
   /** Whether `source sync` would still wait. */
   get isSyncing(): boolean {
     return this.#runtime.progressOf(GitSourceStatus, CLUSTER).isReconciling;

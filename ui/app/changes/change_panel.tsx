@@ -16,7 +16,8 @@ import { Load } from "../../core/parts/load.tsx";
 import { Facts, Panel } from "../../core/parts/page.tsx";
 import { Link } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/propose.ts";
-import { revertPlan } from "../../core/preview/operation.ts";
+import { useNamesIn } from "../../core/hooks/host_names.ts";
+import { undoProposal } from "./undo_proposal.ts";
 import { findType, needToWrite } from "../resources/known_types.ts";
 
 /** Loads a change by its number and shows it. */
@@ -38,6 +39,7 @@ export function ChangePanel({ number, onClose }: { number: string; onClose(): vo
 function Details({ change }: { change: PastChange }) {
   const propose = usePropose();
   const { id, verb, before, after, cluster } = change;
+  const name = useNamesIn([id])(id);
   const type = findType(change.type);
   if (type === undefined) {
     return <Notice title="The server is newer than this page">Reload the page.</Notice>;
@@ -55,6 +57,7 @@ function Details({ change }: { change: PastChange }) {
               ? id
               : <Link key="id" to={pathOf(refOf(type, id))}>{id}</Link>,
           ],
+          ...name === id ? [] : [["Name", name] as const],
           ["User", nameOf(change.actor)],
           [
             "Time",
@@ -78,12 +81,7 @@ function Details({ change }: { change: PastChange }) {
           disabled={isSecret
             ? 'Use "batuta ctl secret revert"'
             : !isKept && "The previous content is not in the history"}
-          run={() =>
-            propose({
-              title: `Undo the change of ${id}`,
-              verb: "Undo",
-              plan: (api) => revertPlan(api, change.number),
-            })}
+          run={() => propose(undoProposal(change, name))}
         />
       </div>
     </>

@@ -20,6 +20,7 @@ import type { Operation } from "../../../proto/gen/batuta/progress_pb.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { sortedBy } from "../../core/text/order.ts";
 import { describePhase, toneOfPhase } from "../progress/phases.ts";
+import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 
 /** The color and text of a status badge. */
@@ -87,11 +88,15 @@ export function listClusterProblems(all: readonly Obstacle[], id: string): Obsta
 /** A cluster with a problem never looks healthy or merely busy. */
 export function withProblem(
   health: ReturnType<typeof healthOf>,
-  problem: Pick<Obstacle, "reason" | "needsPerson"> | undefined,
+  problems: readonly Pick<Obstacle, "code" | "reason" | "needsPerson">[],
 ): ReturnType<typeof healthOf> {
-  if (problem === undefined || health.word === "removing") return health;
+  // Only the problems of its removals matter to a cluster that is being deleted.
+  const isDeletion = health.word === "removing";
+  const problem = problems.find(({ code }) => !isDeletion || code in RemovalReason);
+  if (problem === undefined) return health;
   if (health.tone === "attention" || health.tone === "offline") return health;
-  const word = problem.needsPerson ? "action required" : "not ready";
+  const lesser = isDeletion ? "removal blocked" : "not ready";
+  const word = problem.needsPerson ? "action required" : lesser;
   return { tone: "attention", word, text: problem.reason };
 }
 
@@ -107,7 +112,7 @@ export function badgeOf(
 ): Health {
   const rollouts = operations.filter(({ kind, phase }) => isRollout(kind) && phase !== "watching");
   const isRollingOut = own.tone === "running" && rollouts.length > 0;
-  const health = withProblem(isRollingOut ? ROLLING_OUT : own, problems[0]);
+  const health = withProblem(isRollingOut ? ROLLING_OUT : own, problems);
   const { phase, obstacle } = rollouts.find((each) => each.obstacle) ?? {};
   const isReachable = status?.kubernetesAPIReady && status.machines?.connected !== 0;
   const isCause = phase !== "blocked" &&

@@ -54,7 +54,7 @@ function rowOf(
   members: readonly MachineRow[],
   pause: MaintenancePause | undefined,
   isOutdated: boolean,
-  problem: Obstacle | undefined,
+  problems: readonly Obstacle[],
 ) {
   const { metadata, metadata: { id } } = cluster;
   const versions = describeVersions(cluster.spec, status?.spec);
@@ -62,7 +62,7 @@ function rowOf(
   const own = healthOf(status?.spec, activities, members);
   const isHeld = pause !== undefined && own === activities[0] && own.tone === "changing" &&
     metadata.phase === "running";
-  const health = withProblem(isHeld ? { ...own, word: "paused" } : own, problem);
+  const health = withProblem(isHeld ? { ...own, word: "paused" } : own, problems);
   const remarks = [
     isLockedCluster(cluster) && "locked",
     pause && describePause(...detailsOf(pause)),
@@ -133,7 +133,7 @@ export function useClusterRows(): Remote<readonly ClusterRow[]> {
         membersOf.get(id) ?? [],
         paused.get(id),
         outdated.has(id),
-        listClusterProblems(problems ?? [], id)[0],
+        listClusterProblems(problems ?? [], id),
       );
     }).sort((a, b) => a.rank - b.rank || compareNames(a.id, b.id));
   }, [clusters, statuses, tasks, maintenances, releases, named, fleet, problems, nowMs]);

@@ -6,12 +6,20 @@ import { refOf } from "../../../lib/cosi/resource.ts";
 import type { Operation_Action as Offer } from "../../../proto/gen/batuta/progress_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
-import { planCalls } from "../../core/operations/call_plan.ts";
+import { planCalls, type Verb } from "../../core/operations/call_plan.ts";
 import type { Proposal } from "../../core/preview/proposal.ts";
 import { capitalize } from "../../core/text/format.ts";
 import { clusterLock } from "../cluster/cluster_proposals.ts";
 import { windowOpening } from "../cluster/maintenance_proposals.ts";
 import { verbProposal } from "../cluster/verb_proposals.ts";
+
+/** The kinds of actions that the pages of machines have too. */
+const MACHINE_BUTTONS: Readonly<Record<string, Verb>> = {
+  "uncordon": "Uncordon",
+  "return-to-service": "Return to service",
+  "cancel-removal": "Cancel removal",
+  "cancel-replacement": "Cancel replacement",
+};
 
 /** The label of the confirm button. */
 function confirmLabelOf({ operation }: Offer): string | undefined {
@@ -38,19 +46,9 @@ function findProposal(
       return windowOpening(cluster);
     case "unlock-cluster":
       return clusterLock(cluster, false);
-    case "uncordon":
-      return {
-        title: label,
-        verb: "Uncordon",
-        plan: (api) => planCalls(api, "Uncordon", rows, {}),
-      };
-    case "return-to-service":
-      return {
-        title: label,
-        verb: "Return to service",
-        plan: (api) => planCalls(api, "Return to service", rows, {}),
-      };
   }
+  const verb = MACHINE_BUTTONS[kind];
+  return verb && { title: label, verb, plan: (api) => planCalls(api, verb, rows, {}) };
 }
 
 /** The preview of an action, which goes on to show the cluster. An unknown kind has none. */

@@ -17,7 +17,7 @@ import { capitalize, formatNumber } from "../../core/text/format.ts";
 import { compareNames } from "../../core/text/order.ts";
 import { ElapsedTime } from "./elapsed_time.tsx";
 import { foldMachines } from "./folding.ts";
-import { describePhase, toneOfPhase } from "./phases.ts";
+import { describePhase, shownPhaseOf, toneOfPhase } from "./phases.ts";
 
 const MORE_MACHINES = 100;
 /** With more machines, a segment of the bar stands for all machines of a phase. */
@@ -34,16 +34,12 @@ const CHECK_ICONS: Readonly<Record<string, IconName>> = {
 /** Renders a control at the end of a machine's row. */
 export type ControlOf = ((machine: Machine) => ReactNode) | undefined;
 
-/** A machine that is lost while it joins or leaves is not merely queued. */
-function withBlocked({ kind }: Operation, machine: Machine): Machine {
-  return !isRollout(kind) && machine.state === "blocked"
-    ? { ...machine, phase: "blocked" }
-    : machine;
-}
-
 /** Only a rollout has an order of its own. */
 function inOrder(operation: Operation): Machine[] {
-  const machines = operation.machines.map((machine) => withBlocked(operation, machine));
+  const machines = operation.machines.map((machine) => ({
+    ...machine,
+    phase: shownPhaseOf(operation, machine),
+  }));
   return isRollout(operation.kind)
     ? machines
     : machines.sort((a, b) =>
@@ -106,7 +102,7 @@ export function MachineList(
 function describeMachine({ kind, steps }: Operation, { phase, step }: Machine): string {
   const label = kind === "config" ? undefined : steps[step]?.label;
   if (label !== undefined && phase === "applying") return label;
-  return label !== undefined && (phase === "failed" || phase === "blocked")
+  return label !== undefined && ["failed", "blocked", "paused"].includes(phase)
     ? `${label} ${phase}`
     : capitalize(describePhase(phase));
 }

@@ -84,7 +84,9 @@ const MACHINE_ACTIONS: readonly ActionDefinition[] = [
   { label: "Remove from cluster", kind: "danger", when: isMember, keywords: "wipe reset delete" },
   {
     label: "Cancel removal",
-    when: (row) => ["before destroy", "destroying"].includes(row.stage),
+    // The stage of a disconnected machine does not tell whether it is leaving.
+    when: (row) =>
+      ["before destroy", "destroying"].includes(row.stage) || isMember(row) && !row.isConnected,
     keywords: "keep undo",
   },
   { label: "Wipe disks", kind: "danger", when: isOutside },

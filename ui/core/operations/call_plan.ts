@@ -75,7 +75,13 @@ const TAKE_DOWN: readonly Verb[] = ["Reboot", "Shut down", "Remove from cluster"
 /** Wiping disks can be slow. */
 const TIMEOUT_MS = 150_000;
 
-function stepText(verb: Verb, { name, cluster }: MachineRow): string {
+/** What an operation needs to know about its machine. */
+type Target = Pick<MachineRow, "id" | "name" | "cluster" | "role">;
+
+function stepText(verb: Verb, { name, cluster }: Target): string {
+  if (verb === "Cancel removal" || verb === "Cancel replacement") {
+    return `Keep ${name} in ${cluster}`;
+  }
   if (verb === "Remove from cluster") return `Remove ${name} from ${cluster} and wipe it`;
   if (verb === "Take out of service") return `Take ${name} out of service`;
   if (verb === "Return to service") return `Return ${name} to service`;
@@ -100,7 +106,7 @@ function flagsOf({ now, force, successor, disks = [], reason, powerOff }: Choice
 export async function planCalls(
   api: Api,
   verb: Verb,
-  rows: readonly MachineRow[],
+  rows: readonly Target[],
   choices: Choices,
 ): Promise<Plan> {
   if (rows.length > MAX_MACHINES) {
@@ -113,7 +119,7 @@ export async function planCalls(
   const reviewed = new Map<string, { fingerprint: string }>();
   // The dry runs of several replacements all name the same free machine.
   const sharesSuccessor = verb === "Replace" && rows.length > 1;
-  const ask = ({ id }: MachineRow, dryRun: boolean) =>
+  const ask = ({ id }: Target, dryRun: boolean) =>
     api.client(MachineOperationService)[method]({
       ...choices,
       ...reviewed.get(id),
@@ -123,7 +129,7 @@ export async function planCalls(
     }, {
       timeoutMs: TIMEOUT_MS,
     });
-  const answers = new Map<MachineRow, string[] | string>();
+  const answers = new Map<Target, string[] | string>();
   await forEachConcurrently(rows, async (row) => {
     const reply = await ask(row, true).catch(formatError);
     answers.set(row, typeof reply === "string" ? reply : reply.effects);
