@@ -3,7 +3,7 @@
 /** Validates the annotations that store a cluster's settings. @module */
 
 import type { Metadata, Refuse } from "../../lib/cosi/resource.ts";
-import { findQuotes, parseSelector } from "../../lib/cosi/state/label_selector.ts";
+import { findLiteralSyntax, parseSelector } from "../../lib/cosi/state/label_selector.ts";
 import type { Setting } from "./setting_declaration.ts";
 import { isSelector } from "./setting_syntax.ts";
 import { SETTINGS } from "./settings.ts";
@@ -27,7 +27,7 @@ export function checkSettings(scope: "cluster" | "machine") {
     const selector = metadata?.annotations[key] ?? "";
     // A stored selector with quotes must not block other changes of its resource.
     if (!isSelector(selector) || selector === stored?.metadata?.annotations[key]) return;
-    const quotes = findQuotes(parseSelector(selector));
+    const quotes = findLiteralSyntax(parseSelector(selector));
     if (quotes !== undefined) refuse(`metadata.annotations["${key}"]`, `is invalid: ${quotes}`);
   };
 }

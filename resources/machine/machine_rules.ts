@@ -9,7 +9,7 @@ import type {
 } from "../../proto/gen/omni/specs_pb.ts";
 import { MachineSet } from "../cluster/machine_set.ts";
 import { defineRules, onRemoval, onWrite, requireMachineId, type Rule } from "../rules.ts";
-import { findFilterSyntax } from "./class_selector.ts";
+import { findFilterSyntax, labelsInUse } from "./class_selector.ts";
 import { MachineClass, MachineLabel, MachineStatus } from "./machine.ts";
 import { MachineInstallDiskConfig } from "./installation.ts";
 import { checkProvisioningClass } from "../provider/machine_request_rules.ts";
@@ -20,9 +20,9 @@ const checkSelectors: Rule<typeof MachineClassSpecSchema> = ({ spec }, refuse) =
 };
 
 const checkSelectorTexts: Rule<typeof MachineClassSpecSchema> = (change, refuse, context) => {
-  const isInUse = (label: string): boolean =>
-    [...context.list(MachineLabel), ...context.list(MachineStatus)]
-      .some(({ metadata }) => Object.hasOwn(metadata.labels, label));
+  const isInUse = labelsInUse(() =>
+    [...context.list(MachineLabel), ...context.list(MachineStatus)].map(({ metadata }) => metadata)
+  );
   for (const [index, selector] of change.spec.matchLabels.entries()) {
     // A stored selector keeps its meaning, and does not block other edits of its class.
     if (change.stored?.spec.matchLabels.includes(selector)) continue;

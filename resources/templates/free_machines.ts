@@ -15,6 +15,7 @@ import {
 import { talosOf } from "../talos/compatibility.ts";
 import type { OfferedTalosVersion } from "../talos/talos_version.ts";
 import { adviseOnMedia, whyCannotInstall } from "../machine/can_install.ts";
+import { findFilterSyntax, labelsInUse } from "../machine/class_selector.ts";
 import type { MachineStatus } from "../machine/machine.ts";
 import { namesOfMachine, plainName } from "../machine/machine_names.ts";
 import { parseMachineId } from "../../lib/base/ids.ts";
@@ -73,6 +74,11 @@ export function pickFree(
   taken: Set<string>,
 ): string[] {
   const offer = inventory.offers.find(({ metadata }) => metadata.id === talos);
+  const isInUse = labelsInUse(() => inventory.machines.map(({ metadata }) => metadata));
+  const mistake = selector && findFilterSyntax(selector, isInUse);
+  if (mistake) {
+    throw new CodedError("invalidArgument", `Cannot read selector "${selector}": ${mistake}`);
+  }
   const matching = listMatching(inventory, selector === undefined ? [] : [selector]);
   const byCause = Map.groupBy(
     matching,

@@ -16,6 +16,9 @@ import { getCluster, versionCell } from "../cluster/list.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { type ContextsOptions, printList, spansContexts } from "../across_contexts.ts";
 import { warnOfHolds } from "../rollout/holds.ts";
+import { labelsMatch } from "../../../lib/cosi/state/label_query.ts";
+import { findFilterSyntax, labelsInUse } from "../../../resources/machine/class_selector.ts";
+import { usageError } from "../../usage.ts";
 import { readSelection } from "../usage.ts";
 import { compareNames, wordsOf } from "../../../lib/base/words.ts";
 import { type Format, isData } from "../output/formats.ts";
@@ -38,7 +41,7 @@ interface ListOptions extends ContextsOptions {
 /** Prints the machines by cluster and name. */
 export async function runMachineList(options: ListOptions): Promise<void> {
   const [cluster, { output }] = [options.cluster?.trim(), options];
-  const selection = readSelection(options.selector);
+  const { labelQueries = [] } = readSelection(options.selector);
   let isClusterFound = false;
   const problems: Obstacle[] = [];
   const isTable = output !== "name" && !isData(output);
@@ -49,15 +52,19 @@ export async function runMachineList(options: ListOptions): Promise<void> {
       isClusterFound ||= clusters.some(({ metadata }) => metadata.id === cluster);
     }
     const [machines, statuses, upgradeList, conditions] = await Promise.all([
-      findResources(state, MachineStatus, selection),
+      findResources(state, MachineStatus),
       findResources(state, ClusterMachineStatus),
       findResources(state, MachineUpgrade),
       readMachineConditions(channel, { cluster: cluster ?? "" }),
     ]);
+    const isInUse = labelsInUse(() => machines.map(({ metadata }) => metadata));
+    const mistake = options.selector && findFilterSyntax(options.selector, isInUse);
+    if (mistake) throw usageError(`Cannot read selector "${options.selector}": ${mistake}`);
     if (isTable) problems.push(...await readProblems(channel));
     const members = new Map(statuses.map((member) => [member.metadata.id, member]));
     const upgrades = new Map(upgradeList.map((upgrade) => [upgrade.metadata.id, upgrade]));
     return machines.filter(({ spec }) => cluster === undefined || spec.cluster === cluster)
+      .filter(({ metadata }) => labelsMatch(labelQueries, metadata.labels))
       .map((machine) =>
         rowOf(
           machine,

@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import { LRUCache } from "lru-cache";
 import { codeOf, formatError } from "../../../lib/base/errors.ts";
-import { findQuotes, parseSelector } from "../../../lib/cosi/state/label_selector.ts";
+import { findLiteralSyntax, parseSelector } from "../../../lib/cosi/state/label_selector.ts";
 import { asText, asTree, type Tree } from "../../../adapters/kubernetes/objects.ts";
 import {
   HEALTH_CHECK_PRESETS,
@@ -129,7 +129,7 @@ export function healthChecksProblem(text: string, stored?: string): string | und
   if (typeof checks === "string") return checks;
   const known = listCheckSelectors(stored);
   const quotes = listCheckSelectors(checks).filter((selector) => !known.includes(selector))
-    .map((selector) => findQuotes(parseSelector(selector))).find(Boolean);
+    .map((selector) => findLiteralSyntax(parseSelector(selector))).find(Boolean);
   return quotes && `has an invalid check: ${quotes}`;
 }
 

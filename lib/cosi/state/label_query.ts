@@ -44,7 +44,7 @@ const UNITS: ReadonlyMap<string, number> = new Map([
  * Parses a number with an optional unit: `10ki` is 10,240. For other units only the first letter
  * counts, so `10kg` is 10,000. Returns `undefined` if the text is not a number.
  */
-function parseQuantity(text: string): bigint | undefined {
+export function parseQuantity(text: string): bigint | undefined {
   const trimmed = text.trim();
   const digits = /^[0-9-]*/.exec(trimmed)?.[0] ?? "";
   if (!/^-?[0-9]+$/.test(digits)) return undefined;

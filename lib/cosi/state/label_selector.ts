@@ -11,7 +11,7 @@
  */
 
 import { CodedError } from "../../base/errors.ts";
-import type { LabelOp, LabelQuery, LabelTerm } from "./label_query.ts";
+import { type LabelOp, type LabelQuery, type LabelTerm, parseQuantity } from "./label_query.ts";
 
 const COMPARISONS: Readonly<Record<string, { readonly op: LabelOp; readonly invert: boolean }>> = {
   "=": { op: "equal", invert: false },
@@ -69,7 +69,7 @@ export function parseSelector(selector: string): LabelQuery {
     if (term !== undefined) return term;
     throw new CodedError(
       "invalidArgument",
-      `Cannot read selector "${selector}": "${text}" is not a valid term; use a form such as a=b, !a or a in (b,c)`,
+      `Cannot read selector "${selector}": "${text}" is not a valid term; use a form such as a=b, !a or a in (b,c), with commas between terms`,
     );
   });
   return { terms };
@@ -82,17 +82,29 @@ export function unquoted(text: string): string {
   return text.search(QUOTES) === 0 ? text.replace(QUOTES, "") : text;
 }
 
-/** Says how to spell a quoted key or value, whose quotes would be compared with the label. */
-export function findQuotes({ terms }: LabelQuery): string | undefined {
-  const quoted = terms.flatMap(({ key, values }) => [key, ...values])
-    .find((text) => unquoted(text) !== text);
-  return quoted && `a selector has no quotes: write ${unquoted(quoted)} instead of ${quoted}`;
+/** Says how to spell quotes, a wildcard or a number that a selector would compare with the label as text. */
+export function findLiteralSyntax({ terms }: LabelQuery): string | undefined {
+  for (const { key, op, values, invert } of terms) {
+    const quoted = [key, ...values].find((text) => unquoted(text) !== text);
+    if (quoted) return `a selector has no quotes: write ${unquoted(quoted)} instead of ${quoted}`;
+    if ([key, ...values].some((text) => text.includes("*"))) {
+      return `a selector has no wildcards: list the values, as in ${key} ${
+        invert ? "notin" : "in"
+      } (a, b)`;
+    }
+    const [bound = ""] = values;
+    // Only the first letters of a unit count, so "8 gpu" would be eight billion.
+    const isNumber = /^-?\d+ ?(?:[kmgtp]i?b?)?$/i.test(bound) && parseQuantity(bound) !== undefined;
+    if (op.endsWith("Numeric") && !isNumber) {
+      return `${key} needs a number without a fraction, such as 8 or 32GiB, not "${bound}"`;
+    }
+  }
 }
 
 /** Reads a selector that is not stored yet. With quotes, `a!="b"` would select everything. */
 export function parseNewSelector(selector: string): LabelQuery {
   const query = parseSelector(selector);
-  const problem = findQuotes(query);
+  const problem = findLiteralSyntax(query);
   if (problem === undefined) return query;
   throw new CodedError("invalidArgument", `Cannot read selector "${selector}": ${problem}`);
 }

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
 import { labelsMatch } from "./label_query.ts";
-import { parseSelector } from "./label_selector.ts";
+import { parseNewSelector, parseSelector } from "./label_selector.ts";
 
 const LABELS = { arch: "amd64", cores: "8", "omni.sidero.dev/connected": "", mem: "16Gi" };
 
@@ -34,6 +34,21 @@ Deno.test("parseSelector() names the term that it cannot read", () => {
     throws(() => parseSelector(selector), { code: "invalidArgument" }, selector);
   }
   deepStrictEqual(parseSelector("a=b").terms.length, 1);
+});
+
+Deno.test("parseNewSelector() refuses what a stored selector takes literally", () => {
+  const cases = [
+    ["env=prod*", /no wildcards.* env in \(a, b\)/],
+    ["env!=prod*", /env notin \(a, b\)/],
+    ['room!="hall 2"', /write hall 2 instead/],
+    ["cores>1.5", /needs a number/],
+    ["cores>8 gpu", /needs a number/],
+  ] as const;
+  for (const [selector, advice] of cases) {
+    throws(() => parseNewSelector(selector), advice);
+    strictEqual(parseSelector(selector).terms.length, 1);
+  }
+  strictEqual(parseNewSelector("mem >= 32 GiB, a<5k, room != hall 2").terms.length, 3);
 });
 
 Deno.test("parseSelector() terminates on a selector as large as a whole request", () => {

@@ -5,13 +5,17 @@
 import { listCheckSelectors } from "../../../controllers/safety/evidence/check_syntax.ts";
 import { ctl } from "../../../lib/base/shell.ts";
 import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
-import { findQuotes, parseSelector } from "../../../lib/cosi/state/label_selector.ts";
+import { findLiteralSyntax, parseSelector } from "../../../lib/cosi/state/label_selector.ts";
 import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
-import { findFilterSyntax } from "../../../resources/machine/class_selector.ts";
+import {
+  findFilterSyntax,
+  findShortName,
+  labelsInUse,
+} from "../../../resources/machine/class_selector.ts";
 import { MachineClass, MachineStatus } from "../../../resources/machine/machine.ts";
 import { NotificationTarget } from "../../../resources/notifications/notifications.ts";
 import { DoctorReason } from "../../../resources/reasons/doctor.ts";
@@ -31,7 +35,7 @@ export function checkSelectors(state: StateView): Finding[] {
   const check = <T extends ResourceType>(
     type: T,
     selectorsOf: (resource: Resource<T>) => readonly string[],
-    findProblem = (selector: string) => findQuotes(parseSelector(selector)),
+    findProblem = (selector: string) => findLiteralSyntax(parseSelector(selector)),
   ): Finding[] =>
     listResources(state, type).flatMap((resource) =>
       selectorsOf(resource).flatMap((selector) => {
@@ -44,13 +48,12 @@ export function checkSelectors(state: StateView): Finding[] {
         return findingOf(reason, { commands: [ctl("edit", kind.toLowerCase(), id)] });
       })
     );
-  const isInUse = (label: string): boolean =>
-    state.snapshot(MachineStatus).some(({ metadata }) => Object.hasOwn(metadata.labels, label));
+  const isInUse = labelsInUse(() => state.snapshot(MachineStatus).map(({ metadata }) => metadata));
   return [
     ...check(
       MachineClass,
       ({ spec }) => spec.matchLabels,
-      (text) => findFilterSyntax(text, isInUse),
+      (text) => findFilterSyntax(text, isInUse) ?? findShortName(parseSelector(text), isInUse),
     ),
     ...check(NotificationTarget, ({ spec }) => [spec.selector]),
     ...check(GitSource, ({ spec }) => spec.upgrades?.waves ?? []),

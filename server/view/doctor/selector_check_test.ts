@@ -10,10 +10,11 @@ import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
 
 Deno.test("checkSelectors() names a stored selector with quotes, and its right spelling", async () => {
   const state = createState({ store: openMemoryStore() }, []);
-  const matchLabels = ['room!="hall 2"', "room!=hall 2", "(", ""];
+  const matchLabels = ['room!="hall 2"', "room!=hall 2", "(", "", "arch=amd64"];
   await putResource(state, MachineClass, { id: "rest", spec: { matchLabels } });
   deepStrictEqual(checkSelectors(state).map(({ message }) => message), [
     'MachineClass rest has room!="hall 2", but a selector has no quotes: write hall 2 instead of "hall 2"',
+    "MachineClass rest has arch=amd64, but no machine has the label arch: write omni.sidero.dev/arch instead",
   ]);
 });
 

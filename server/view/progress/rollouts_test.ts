@@ -256,10 +256,13 @@ Deno.test("rollouts to different machines, and finished ones, have their own tit
     "Rolling out patch kub: 0 of 2 machines done",
   ]);
   const watch = resourceOf(RolloutWatch, "prod", { machines: [{ changes: ["p@1", "kub@1"] }] });
-  deepStrictEqual(headlinesOf({ phase: Phase.PASSED, queued: at(2_100), received: at(2_200) }, watch), [
-    "Patch kub is rolled out to 2 machines, and is watched for late failures",
-    "Patch no-forward is rolled out to 3 machines, and is watched for late failures",
-  ]);
+  deepStrictEqual(
+    headlinesOf({ phase: Phase.PASSED, queued: at(2_100), received: at(2_200) }, watch),
+    [
+      "Patch kub is rolled out to 2 machines, and is watched for late failures",
+      "Patch no-forward is rolled out to 3 machines, and is watched for late failures",
+    ],
+  );
 });
 
 Deno.test("any wait of the machine's own controller blocks it, and no wait of another", () => {

@@ -9,13 +9,14 @@ import { MachineClass } from "../../../resources/machine/machine.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
 import { StateBadge } from "../../core/fleet/state_badge.tsx";
 import { useFleet } from "../../core/hooks/fleet.ts";
+import { Notice } from "../../core/parts/badge.tsx";
 import { Button } from "../../core/parts/button.tsx";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form, Select, TextArea, TextField } from "../../core/parts/form.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
 import { usePropose } from "../../core/preview/propose.ts";
 import { creation, update } from "../../core/preview/steps.ts";
-import { count, formatNumber } from "../../core/text/format.ts";
+import { capitalize, count, formatNumber } from "../../core/text/format.ts";
 import { spaced } from "../cluster/set_fields.tsx";
 import { type Matcher, matcherOf } from "./selectors.ts";
 import "./classes.css";
@@ -75,6 +76,7 @@ function SelectorFields(
         error={matcher.problem}
         hint="A machine matches if it satisfies all terms of one line. Earlier lines are preferred."
       />
+      {matcher.advice && <Notice>{capitalize(matcher.advice)}.</Notice>}
       <div className="row">
         <span className="muted">Add a term:</span>
         {EXAMPLES.map(([label, term]) => (
@@ -90,19 +92,25 @@ function SelectorFields(
   );
 }
 
-/** Without `stored`, creates a class. */
-export function ClassDialog(props: { stored?: Resource<typeof MachineClass>; onClose(): void }) {
+/** Without `stored`, creates a class, which starts with `selector`. */
+export function ClassDialog(
+  props: { stored?: Resource<typeof MachineClass>; selector?: string; onClose(): void },
+) {
+  const fleet = useFleet().value;
   const propose = usePropose();
   // The version that the edit started from, so that the preview detects a concurrent change.
   const [stored] = useState(props.stored);
   const { $typeName: _, ...provision } = stored?.spec.autoProvision ?? {};
   const [name, setName] = useState(stored?.metadata.id ?? "");
   const [source, setSource] = useState(stored?.spec.autoProvision ? "provider" : "labels");
-  const [text, setText] = useState(stored?.spec.matchLabels.join("\n") ?? "");
+  const [text, setText] = useState(stored?.spec.matchLabels.join("\n") ?? props.selector ?? "");
   const [providerId, setProviderId] = useState(stored?.spec.autoProvision?.providerId ?? "");
   const [providerData, setProviderData] = useState(stored?.spec.autoProvision?.providerData ?? "");
   const matchLabels = text.split("\n").map((line) => line.trim()).filter(Boolean);
-  const matcher = useMemo(() => matcherOf(matchLabels), [text]);
+  const matcher = useMemo(() => {
+    const added = matchLabels.filter((line) => !stored?.spec.matchLabels.includes(line));
+    return matcherOf(matchLabels, added, fleet);
+  }, [text, fleet]);
   const spec = source === "labels"
     ? { matchLabels }
     : { autoProvision: { ...provision, providerId: providerId.trim(), providerData } };

@@ -13,6 +13,7 @@ import { path, useParam } from "../../core/hooks/host.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import type { Action } from "../../core/parts/button.tsx";
 import { Card, Grid } from "../../core/parts/card.tsx";
+import { Dialog } from "../../core/parts/dialog.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
 import { Facts, Page } from "../../core/parts/page.tsx";
 import { Link, Text } from "../../core/parts/text.tsx";
@@ -21,7 +22,7 @@ import { removal } from "../../core/preview/steps.ts";
 import { count, formatList, formatNumber } from "../../core/text/format.ts";
 import { ManagerNotice } from "../git_sources/manager_notice.tsx";
 import { ClassDialog } from "./class_dialog.tsx";
-import { matcherOf } from "./selectors.ts";
+import { matcherOf, selectorOfFilter } from "./selectors.ts";
 
 interface ClassProps {
   readonly stored: Resource<typeof MachineClass>;
@@ -78,11 +79,34 @@ function ClassCard({ stored, sets, onEdit }: ClassProps) {
   );
 }
 
+/** Opens the form for the filter of the Machines page, if a class can select the same machines. */
+function FilterClass({ filter, onClose }: { readonly filter: string; onClose(): void }) {
+  const fleet = useFleet();
+  const isReady = fleet.status === "ready";
+  const saved = useMemo(() => isReady && selectorOfFilter(filter, fleet.value ?? []), [
+    filter,
+    isReady,
+  ]);
+  if (!saved) return null;
+  if (saved.problem === undefined) {
+    return <ClassDialog selector={saved.selector} onClose={onClose} />;
+  }
+  return (
+    <Dialog title="The filter cannot be saved as a class" onClose={onClose}>
+      <p>
+        <Text value={saved.problem} />
+      </p>
+      <Link to={path`/machines?q=${filter}`}>Edit the filter</Link>
+    </Dialog>
+  );
+}
+
 /** Renders the "Machine classes" page. */
 export function ClassesScreen() {
   const remote = useResources(MachineClass);
   const sets = Map.groupBy(useResources(MachineSet).value ?? [], (set) => allocationOf(set)?.name);
   const [dialog, setDialog] = useParam("dialog");
+  const [filter, setFilter] = useParam("filter");
   const [edited, edit] = useParam("class");
   const stored = remote.value?.find(({ metadata }) => metadata.id === edited);
   const add: Action = {
@@ -128,6 +152,7 @@ export function ClassesScreen() {
         )}
       </Load>
       {dialog === "new" && <ClassDialog onClose={() => setDialog("")} />}
+      {filter && <FilterClass filter={filter} onClose={() => setFilter("")} />}
       {stored && <ClassDialog key={edited} stored={stored} onClose={() => edit("")} />}
     </Page>
   );

@@ -74,7 +74,7 @@ export function SetFields(props: SetFieldsProps) {
     ...new Set([before?.machineClass ?? "", ...before?.machineClass === "" ? [] : classes]),
   ];
   const [filter, setFilter] = useState("");
-  const { matches, problem } = parseFilter(filter);
+  const { matches, problem } = parseFilter(filter, useFleet().value ?? []);
   return (
     <div className="stack">
       <div className="fields">

@@ -2,7 +2,7 @@
 
 /** Parses the filter of the cluster list. @module */
 
-import { type Filter, labelOf, ofLabel, parseTerms } from "../../core/fleet/filter.ts";
+import { type Filter, parseTerms } from "../../core/fleet/filter_terms.ts";
 import { matching } from "../../core/text/matching.ts";
 
 interface Filtered {
@@ -11,10 +11,9 @@ interface Filtered {
 }
 
 /** A label term matches the whole value, so that `env=prod` does not select `env=prod-test`. */
-export function parseClusterFilter(text: string): Filter<Filtered> {
-  return parseTerms<Filtered>(text, (key, sign, value) => {
-    if (key !== undefined && sign !== ":") return ofLabel(key, sign, value);
-    if (key?.toLowerCase() === "label") return (row) => labelOf(row, value) !== undefined;
+export function parseClusterFilter(text: string, rows: readonly Filtered[]): Filter<Filtered> {
+  return parseTerms<Filtered>(text, rows, (key, sign, value) => {
+    if (key !== undefined && sign !== ":") return undefined;
     const matches = matching(`${key ?? ""}${sign}${value}`);
     return ({ words }) => matches(words);
   });

@@ -13,7 +13,10 @@ Deno.test("the cluster filter matches parts of words, and whole values of labels
   const cases = {
     "": ["shop", "blog"],
     "env=prod": ["shop"],
-    "ENV = Prod": ["shop"],
+    "env = prod": ["shop"],
+    "env=Prod": [],
+    "env notin (prod)": ["blog"],
+    "room=hall 2": ["shop"],
     "env=prod*": ["shop", "blog"],
     "env=prod,prod-test": ["shop", "blog"],
     "env!=prod": ["blog"],
@@ -25,8 +28,8 @@ Deno.test("the cluster filter matches parts of words, and whole values of labels
     "!paused sho": ["shop"],
   };
   for (const [text, names] of Object.entries(cases)) {
-    const found = ROWS.filter(parseClusterFilter(text).matches);
+    const found = ROWS.filter(parseClusterFilter(text, ROWS).matches);
     deepStrictEqual(found.map(({ words }) => words.slice(0, 4)), names, text);
   }
-  match(parseClusterFilter("size>big").problem ?? "", /needs a number/);
+  match(parseClusterFilter("size>big", ROWS).problem ?? "", /needs a number/);
 });

@@ -35,7 +35,7 @@ export function ClustersScreen() {
   const [selection, setSelection] = useParam("selected");
   const selected = new Set(selection.split(",").filter(Boolean));
   const all = remote.value ?? [];
-  const { matches, problem } = useMemo(() => parseClusterFilter(filter), [filter]);
+  const { matches, problem } = useMemo(() => parseClusterFilter(filter, all), [filter, all]);
   const rows = useMemo(() => all.filter(matches), [all, matches]);
   const lastBackupOf = useLastBackups();
   const columns = useMemo(() => columnsOf(all, lastBackupOf), [all, lastBackupOf]);

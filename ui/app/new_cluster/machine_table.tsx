@@ -6,7 +6,8 @@ import { useMemo, useState } from "react";
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
-import { parseFilter, SYSTEM_LABEL_PREFIX } from "../../core/fleet/filter.ts";
+import { parseFilter } from "../../core/fleet/filter.ts";
+import { SYSTEM_LABEL_PREFIX } from "../../core/fleet/filter_terms.ts";
 import { hardwareOf } from "../../core/fleet/hardware.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
 import { useCall } from "../../core/hooks/call.ts";
@@ -174,7 +175,7 @@ function UnavailableNotice(
 function Candidates({ rows, ...props }: DraftProps & { readonly rows: readonly MachineRow[] }) {
   const { draft, onChange } = props;
   const [filter, setFilter] = useState("");
-  const { matches, problem } = useMemo(() => parseFilter(filter), [filter]);
+  const { matches, problem } = useMemo(() => parseFilter(filter, rows), [filter, rows]);
   const shown = useMemo(() => rows.filter(matches), [rows, matches]);
   const members = membersOf(draft);
   const workers = draft.sets.findLastIndex((set) => set.kind === "Workers" && !set.machineClass);

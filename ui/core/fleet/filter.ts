@@ -1,28 +1,20 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/**
- * Parses the machine filter language. A machine must match all terms; matching ignores case.
- *
- * An invalid filter matches nothing, so that a typo never selects more machines.
- *
- * @module
- */
+/** Parses the filter of machines. A machine must match all terms; words and fields ignore case. @module */
 
 import { compareNames } from "../text/order.ts";
+import {
+  alternatives,
+  type Filter,
+  type Labelled,
+  oneOf as oneOfExactly,
+  parseTerms,
+  SYSTEM_LABEL_PREFIX,
+  unquote,
+} from "./filter_terms.ts";
 import { type MachineRow, type MachineState, STATES_BY_SEVERITY, stateWord } from "./row.ts";
 
-type Test<R = MachineRow> = (row: R) => boolean;
-
-type Labelled = Pick<MachineRow, "labels">;
-
-/** A parsed filter. */
-export interface Filter<R> {
-  readonly matches: Test<R>;
-  readonly problem?: string;
-}
-
-/** The prefix of system labels. Filters may omit it. */
-export const SYSTEM_LABEL_PREFIX = "omni.sidero.dev/";
+type Test = (row: MachineRow) => boolean;
 
 /** The labels that users have set. The result has no inherited properties. */
 export function userLabelsOf(labels: Labelled["labels"]): Labelled["labels"] {
@@ -30,7 +22,6 @@ export function userLabelsOf(labels: Labelled["labels"]): Labelled["labels"] {
   return Object.setPrototypeOf(Object.fromEntries(own), null);
 }
 
-const MAX_LENGTH = 4_000;
 const FIELDS = [
   "name",
   "id",
@@ -44,14 +35,6 @@ const FIELDS = [
   "provider",
   "serial",
 ] as const;
-
-const QUOTED = String.raw`"(?:[^"\\]|\\.)*"?`;
-/** A comma separates alternatives, unless another term follows it, as in label selectors. */
-const VALUE = String.raw`(?:${QUOTED}|[^\s",]|,(?=[^\s!])(?![\w./-]+(?:!=|[=<>:])))*`;
-const TERM = new RegExp(
-  String.raw`(!?)(?:(${QUOTED}|[\w./-]+)(:|\s*(?:[!=<>]=|[=<>]))\s*)?(${VALUE})`,
-  "gs",
-);
 
 function squeeze(word: string): string {
   return word.toLowerCase().replace(/[ _-]/g, "");
@@ -73,19 +56,6 @@ const FLAGS = new Map<string, Test>([
   ["available", (row) => row.isAvailable],
 ]);
 
-/** Quotes a value so that a filter matches it literally. */
-export function literal(value: string): string {
-  return /^[\w./-]+$/.test(value)
-    ? value
-    : `"${value.replace(/["\\]/g, "\\$&").replaceAll("\n", "\\n")}"`;
-}
-
-function unquote(text: string): string {
-  return text.startsWith('"')
-    ? text.replace(/\\(.)|"/gs, (_, sign = "") => sign === "n" ? "\n" : sign)
-    : text;
-}
-
 /** Returns the value of a label. The name may omit the system prefix or differ in case. */
 export function labelOf({ labels }: Labelled, key: string): string | undefined {
   const exact = labels[key] ?? labels[SYSTEM_LABEL_PREFIX + key.toLowerCase()];
@@ -95,34 +65,9 @@ export function labelOf({ labels }: Labelled, key: string): string | undefined {
   }
 }
 
-/** Matches a wildcard pattern without a regular expression, which could hang on many `*`. */
-function hasParts(text: string, parts: readonly string[]): boolean {
-  const [first = "", last = ""] = [parts[0], parts.at(-1)];
-  if (parts.length === 1) return text === first;
-  let at = first.length;
-  for (const part of parts.slice(1, -1)) {
-    const found = text.indexOf(part, at);
-    if (found < 0) return false;
-    at = found + part.length;
-  }
-  return text.startsWith(first) && text.endsWith(last) && at <= text.length - last.length;
-}
-
-function alternatives(value: string): string[] {
-  return value.toLowerCase().match(new RegExp(`${QUOTED}|[^,"]+`, "gs")) ?? [""];
-}
-
-function oneOf(
-  value: string,
-  { isPart = false, takesQuotedPart = false } = {},
-): (text: string | undefined) => boolean {
-  const patterns = alternatives(value).map((one) => {
-    const isQuoted = one.startsWith('"');
-    const parts = isQuoted ? [unquote(one)] : one.split("*");
-    return (isQuoted ? takesQuotedPart : isPart) ? ["", ...parts, ""] : parts;
-  });
-  return (text) =>
-    text !== undefined && patterns.some((parts) => hasParts(text.toLowerCase(), parts));
+function oneOf(value: string, options?: Parameters<typeof oneOfExactly>[1]) {
+  const matches = oneOfExactly(value.toLowerCase(), options);
+  return (text: string): boolean => matches(text.toLowerCase());
 }
 
 /** Memoizes a function: thousands of rows share a few versions and labels, often in a run. */
@@ -141,7 +86,9 @@ function holds(order: number, sign: string): boolean {
 }
 
 function ofVersion(sign: string, value: string): Test | string {
-  const wanted = alternatives(value).map((one) => unquote(one).replace(/^v|\.[*x]?$/g, ""));
+  const wanted = alternatives(value.toLowerCase()).map((one) =>
+    unquote(one).replace(/^v|\.[*x]?$/g, "")
+  );
   if (wanted.some((one) => !/^\d/.test(one))) {
     return `talos needs a version such as 1.13, not "${value}"`;
   }
@@ -157,7 +104,6 @@ function ofVersion(sign: string, value: string): Test | string {
 
 function ofField(key: string, value: string): Test | string {
   const field = FIELDS.find((one) => one === key.toLowerCase());
-  if (key.toLowerCase() === "label") return (row) => labelOf(row, unquote(value)) !== undefined;
   if (field === undefined) {
     return `"${key}:" is unknown. Use ${FIELDS.join(", ")} or label; match a label with ${key}=…`;
   }
@@ -203,51 +149,19 @@ function ofWord(word: string): Test {
     word.length >= 6 && matches(row.id);
 }
 
-function ofTerm(key: string | undefined, sign: string, value: string): Test | string {
+function ofTerm(key: string | undefined, sign: string, value: string): Test | string | undefined {
   if (key === undefined) return ofWord(value);
   // A hexadecimal key is the first group of an IPv6 address, not a field name.
   if (sign === ":" && /^[\da-f]{1,4}$/i.test(key)) return ofWord(`${key}:${value}`);
   if (key.toLowerCase() === "talos" && value !== '""') {
     return ofVersion(sign.replace(":", "="), value);
   }
-  return sign === ":" ? ofField(key, value) : ofLabel(key, sign, value);
+  return sign === ":" ? ofField(key, value) : undefined;
 }
 
-/** Compares the value of a label, as in `site=north` or `cores>=16`. */
-export function ofLabel(key: string, sign: string, value: string): Test<Labelled> | string {
-  const name = unquote(key);
-  if (!/[<>]/.test(sign)) {
-    const matches = memoize(oneOf(value));
-    return (row) => matches(labelOf(row, name));
-  }
-  if (!/^\d+(\.\d+)?$/.test(value)) return `${name}${sign} needs a number, not "${value}"`;
-  return (row) => {
-    const number = parseFloat(labelOf(row, name) ?? "");
-    return !isNaN(number) && holds(number - Number(value), sign);
-  };
-}
-
-/** Parses a filter of machines. */
-export function parseFilter(text: string): Filter<MachineRow> {
-  return parseTerms(text, ofTerm);
-}
-
-/** Parses a filter. `testOf` returns the test of a term without its negation, or an error message. */
-export function parseTerms<R>(
-  text: string,
-  testOf: (key: string | undefined, sign: string, value: string) => Test<R> | string,
-): Filter<R> {
-  if (text.length > MAX_LENGTH) {
-    return { matches: () => false, problem: `A filter has at most ${MAX_LENGTH} characters` };
-  }
-  const tests: Test<R>[] = [];
-  for (const [, not, key, sign = "", value = ""] of text.matchAll(TERM)) {
-    if (key === undefined && value === "") continue;
-    const test = testOf(key, sign.trim(), value);
-    if (typeof test === "string") return { matches: () => false, problem: test };
-    tests.push((not === "!") === sign.includes("!") ? test : (row) => !test(row));
-  }
-  return { matches: (row) => tests.every((test) => test(row)) };
+/** Parses a filter of these machines. */
+export function parseFilter(text: string, rows: readonly Labelled[]): Filter<MachineRow> {
+  return parseTerms(text, rows, ofTerm);
 }
 
 /**
@@ -264,9 +178,4 @@ export function createSelector(matches: Test): (rows: readonly MachineRow[]) => 
     tested = rows;
     return selected;
   };
-}
-
-/** The terms of a filter as they were written. */
-export function termsOf(text: string): string[] {
-  return text.slice(0, MAX_LENGTH + 1).match(TERM)?.filter(Boolean) ?? [];
 }

@@ -1,14 +1,20 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { createSelector, literal, parseFilter, termsOf } from "./filter.ts";
+import { createSelector, parseFilter } from "./filter.ts";
+import { literal, termsOf } from "./filter_terms.ts";
 import { awkwardText, forSeeds, rowOf } from "./testing.ts";
 
 const ROWS = [
   rowOf("alpha", {
     role: "control plane",
     addresses: "10.0.0.7 fdae:41e4::7",
-    labels: { Site: "North", "omni.sidero.dev/cores": "16" },
+    labels: {
+      site: "north",
+      room: "hall 2",
+      "omni.sidero.dev/cores": "16",
+      "omni.sidero.dev/mem": "8GiB",
+    },
   }),
   rowOf("beta", {
     cluster: "prod-2",
@@ -46,6 +52,11 @@ const CASES: Readonly<Record<string, readonly string[]>> = {
     "talos>=v1.10",
     "talos=1.13.x",
     "cores>8",
+    "mem>=8GiB",
+    "omni.sidero.dev/mem < 32GiB",
+    "site in (north)",
+    "site in (north, west) connected",
+    "ready room=hall 2",
     "connected,!locked",
     "\ufeffalpha\r\n",
   ],
@@ -81,12 +92,13 @@ const CASES: Readonly<Record<string, readonly string[]>> = {
     "talos<=1.13",
     "alpha,beta",
   ],
-  "beta gamma": ["site!=north", "!site=north", "needs-you,offline"],
+  "beta gamma": ["site!=north", "site notin (north)", "!site=north", "needs-you,offline"],
   "": [
     "alpha beta",
     "talos>1.13",
     'reason:"small"',
     "label:constructor",
+    "site=North",
     "sidero",
     'cluster:"prod*"',
     `${"*a".repeat(500)}*z`,
@@ -96,7 +108,7 @@ const CASES: Readonly<Record<string, readonly string[]>> = {
 Deno.test("parseFilter() finds machines by words, fields, labels and versions", () => {
   for (const [names, filters] of Object.entries(CASES)) {
     for (const text of filters) {
-      const { matches, problem } = parseFilter(text);
+      const { matches, problem } = parseFilter(text, ROWS);
       deepStrictEqual([text, ROWS.filter(matches).map(({ name }) => name).join(" "), problem], [
         text,
         names,
@@ -107,12 +119,21 @@ Deno.test("parseFilter() finds machines by words, fields, labels and versions", 
 });
 
 Deno.test("parseFilter() reports an invalid term, and then matches nothing", () => {
-  const cases = [["!clutser:prod", /"clutser:" is unknown/], ["talos<new", /needs a version/], [
-    "cores>many",
-    /needs a number/,
-  ], ["a".repeat(4001), /at most 4000/]] as const;
+  const cases = [
+    ["!clutser:prod", /"clutser:" is unknown/],
+    ["talos<new", /needs a version/],
+    [
+      "cores>many",
+      /needs a number/,
+    ],
+    ["a".repeat(4001), /at most 4000/],
+    ["mem>=32", /write 32GiB/],
+    ["cores=4", /write omni.sidero.dev\/cores/],
+    ["site=north,suoth", /write site in \(north, suoth\)/],
+    ["site in (north", /not a valid term/],
+  ] as const;
   for (const [text, words] of cases) {
-    const { matches, problem = "" } = parseFilter(text);
+    const { matches, problem = "" } = parseFilter(text, ROWS);
     match(problem, words);
     deepStrictEqual(ROWS.filter(matches), []);
   }
@@ -120,7 +141,7 @@ Deno.test("parseFilter() reports an invalid term, and then matches nothing", () 
 
 Deno.test("createSelector() follows rows that change, move and disappear", () =>
   forSeeds(20, (roll) => {
-    const { matches } = parseFilter("locked");
+    const { matches } = parseFilter("locked", ROWS);
     const select = createSelector(matches);
     let rows = ROWS;
     for (let turn = 0; turn < 30; turn++) {
@@ -138,8 +159,8 @@ Deno.test("literal() makes one term of any text, which finds exactly that text",
     );
     for (const term of [`cluster:${literal(value)}`, `${literal(key)}=${literal(value)}`]) {
       deepStrictEqual(termsOf(`${term} connected`), [term, "connected"]);
-      deepStrictEqual(rows.map(parseFilter(term).matches), [true, false]);
-      deepStrictEqual(rows.map(parseFilter(`!${term}`).matches), [false, true]);
+      deepStrictEqual(rows.map(parseFilter(term, rows).matches), [true, false]);
+      deepStrictEqual(rows.map(parseFilter(`!${term}`, rows).matches), [false, true]);
     }
-    strictEqual(typeof parseFilter(key + value).matches(rowOf("m")), "boolean");
+    strictEqual(typeof parseFilter(key + value, rows).matches(rowOf("m")), "boolean");
   }));

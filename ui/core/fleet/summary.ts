@@ -7,7 +7,7 @@
  */
 
 import type { Ref } from "../../../lib/cosi/resource.ts";
-import { SYSTEM_LABEL_PREFIX } from "./filter.ts";
+import { SYSTEM_LABEL_PREFIX } from "./filter_terms.ts";
 import { machineRef, type MachineRow, type MachineState, STATES_BY_SEVERITY } from "./row.ts";
 import { sortedBy } from "../text/order.ts";
 

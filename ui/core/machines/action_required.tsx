@@ -4,7 +4,7 @@
 
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { seek } from "../connection/fields.ts";
-import { literal } from "../fleet/filter.ts";
+import { literal } from "../fleet/filter_terms.ts";
 import { listClustersInRollout, type MachineRow } from "../fleet/row.ts";
 import { path } from "../hooks/host.ts";
 import { useProblems } from "../hooks/problems.ts";

@@ -28,6 +28,8 @@ const MachinePanel = onDemand(async () => (await import("./machine_panel.tsx")).
 
 /** Servers and proxies reject long URLs, so a larger selection is kept in memory. */
 const MAX_IN_ADDRESS = 100;
+/** Up to this many machines, the filter follows every change of their labels. */
+const MAX_REPARSED = 1_000;
 const MANY = "many";
 const largeSelection = createCell<ReadonlySet<string>>(new Set());
 const NONE: readonly MachineRow[] = [];
@@ -37,7 +39,12 @@ function idOf({ id }: MachineRow): string {
 }
 
 function useFiltered(all: readonly MachineRow[], query: string) {
-  const { matches, problem } = useMemo(() => parseFilter(query), [query]);
+  // The labels in use decide what the query means. A new filter would test all rows again.
+  const filter = useMemo(() => parseFilter(query, all), [
+    query,
+    all.length <= MAX_REPARSED ? all : all.length,
+  ]);
+  const { matches, problem } = filter;
   const select = useMemo(() => createSelector(matches), [matches]);
   const rows = useMemo(() => query === "" ? all : select(all), [all, select]);
   return { rows, matches, problem };

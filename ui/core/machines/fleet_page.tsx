@@ -3,7 +3,9 @@
 /** The Fleet page (start page): problems that require action, and a map of all machines. @module */
 
 import { type ReactNode, useMemo, useState } from "react";
-import { labelOf, literal, termsOf } from "../fleet/filter.ts";
+import { labelOf } from "../fleet/filter.ts";
+import type { MachineRow } from "../fleet/row.ts";
+import { literal, SYSTEM_LABEL_PREFIX, termsOf } from "../fleet/filter_terms.ts";
 import { listLabelNames } from "../fleet/summary.ts";
 import { useHost, useParam } from "../hooks/host.ts";
 import { FleetMap, type Grouping } from "../map/map.tsx";
@@ -19,7 +21,9 @@ const MAX_DASHBOARD = 100;
 
 const FIELDS = ["cluster", "talos", "provider", "role"] as const;
 
-function groupingOf(by: string): Grouping & { termOf(name: string): string } {
+function groupingOf(
+  by: string,
+): Grouping & { termOf(name: string, rows: readonly MachineRow[]): string } {
   const field = FIELDS.find((one) => one === by);
   if (field) {
     return {
@@ -35,10 +39,14 @@ function groupingOf(by: string): Grouping & { termOf(name: string): string } {
       const value = labelOf(row, key);
       return value === "" ? key : value ?? "";
     },
-    termOf: (name) =>
-      name === ""
-        ? `!label:${literal(key)}`
-        : `${literal(key)}=${literal(name)}${name === key ? ',""' : ""}`,
+    termOf(name, rows) {
+      const label = literal(
+        rows.some(({ labels }) => key in labels) ? key : SYSTEM_LABEL_PREFIX + key,
+      );
+      return name === ""
+        ? `!label:${label}`
+        : `${label}=${literal(name)}${name === key ? ',""' : ""}`;
+    },
   };
 }
 
@@ -80,7 +88,7 @@ export function FleetPage(
       {...choosing}
       grouping={grouping}
       onGroup={(name) =>
-        setQuery([...new Set([...termsOf(query), grouping.termOf(name)])].join(" "))}
+        setQuery([...new Set([...termsOf(query), grouping.termOf(name, all)])].join(" "))}
     />
   );
   return (

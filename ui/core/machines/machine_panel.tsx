@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { mapRemote } from "../connection/remote.ts";
-import { SYSTEM_LABEL_PREFIX } from "../fleet/filter.ts";
+import { SYSTEM_LABEL_PREFIX } from "../fleet/filter_terms.ts";
 import { hardwareOf } from "../fleet/hardware.ts";
 import { machineRef, type MachineRow, talosOf } from "../fleet/row.ts";
 import { StateBadge } from "../fleet/state_badge.tsx";

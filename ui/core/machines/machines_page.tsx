@@ -2,7 +2,7 @@
 
 import { useMemo, useState } from "react";
 import { listLabelNames } from "../fleet/summary.ts";
-import { useHost, useParam } from "../hooks/host.ts";
+import { path, useHost, useParam } from "../hooks/host.ts";
 import { Dialog } from "../parts/dialog.tsx";
 import { Checkbox } from "../parts/form.tsx";
 import { inOrder, Table } from "../parts/table.tsx";
@@ -49,6 +49,12 @@ export function MachinesPage() {
           run: () =>
             download("machines.csv", exportOf(inOrder(choosing.rows, columns, order), labels)),
         },
+        ...browsing.query.trim() === "" ? [] : [{
+          label: "Save as class",
+          needs: "Operator" as const,
+          disabled: browsing.problem,
+          run: () => navigate(path`/classes?filter=${browsing.query}`),
+        }],
         {
           label: "Add machines",
           icon: "plus",

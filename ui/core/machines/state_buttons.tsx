@@ -2,7 +2,7 @@
 
 /** Toggle buttons that filter a list by state. @module */
 
-import { termsOf } from "../fleet/filter.ts";
+import { termsOf } from "../fleet/filter_terms.ts";
 import { type MachineState, STATES_BY_SEVERITY, stateWord } from "../fleet/row.ts";
 import { Badge } from "../parts/badge.tsx";
 import { formatNumber } from "../text/format.ts";

@@ -12,7 +12,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_WORKER_ROLE } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
-import { SYSTEM_LABEL_PREFIX } from "../fleet/filter.ts";
+import { SYSTEM_LABEL_PREFIX } from "../fleet/filter_terms.ts";
 import type { MachineRow } from "../fleet/row.ts";
 import { useFleet } from "../hooks/fleet.ts";
 import { path, useHost } from "../hooks/host.ts";

@@ -23,6 +23,8 @@ Deno.test("parseLabels() accepts various separators and quotes", () => {
   ) {
     deepStrictEqual(parseLabels(text), { a: "1", b: "", c: "x:y" }, text);
   }
+  deepStrictEqual(parseLabels("room=hall 3"), { room: "hall 3" });
+  deepStrictEqual(parseLabels("room=hall 3 b a = 1, gpu"), { room: "hall 3 b", a: "1", gpu: "" });
   deepStrictEqual(parseLabels('room="hall 2, left"'), { room: "hall 2, left" });
   for (
     const [text, words] of [["=x", /needs a name/], ["a=1 a=2", /two values/], [

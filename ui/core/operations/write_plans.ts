@@ -48,10 +48,14 @@ function forEach(rows: readonly MachineRow[], decide: (row: MachineRow) => Write
   return { steps, skipped, independent: true };
 }
 
-/** Parses labels such as `a=b, c: d; e f="g, h"`. Returns an error message for invalid input. */
+/**
+ * Parses labels such as `a=b, c: d; e f="g, h"`. As in a selector, words after a value belong to it:
+ * `room=hall 3`. Returns an error message for invalid input.
+ */
 export function parseLabels(text: string): Record<string, string> | string {
   const labels = new Map<string, string>();
-  const item = /([^\s,;=:]*)(?:\s*[=:](?: +(?![^\s,;="]+=))?(?:"([^"]*)"|([^\s,;]*)))?/g;
+  const item =
+    /([^\s,;=:]*)(?:\s*[=:](?: +(?![^\s,;="]+=))?(?:"([^"]*)"|([^\s,;]+(?: +[^\s,;=:"]+(?= *(?:[,;\r\n]|$)| +[^\s=:]))*|)))?/g;
   // Convert single and typographic quotes to double quotes, except inside double quotes.
   const plain = text.replace(
     /"[^"]*"|(?<=[=:] *)['‘“„«]([^"]*?)['’”“»](?![^\s,;])/g,
