@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/membership.proto.
  */
 export const file_batuta_membership: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvbWVtYmVyc2hpcC5wcm90bxIGYmF0dXRhIuwBChhNYWNoaW5lU2V0QWxsb2NhdGlvblNwZWMSDgoGd2FudGVkGAEgASgNEg8KB21pc3NpbmcYAiABKA0SDgoGcmVhc29uGAMgASgJEg8KB21pc2ZpdHMYBCADKAkSDgoGZm9ybWVyGAUgAygJEhgKEGRlcGFydHVyZV9yZWFzb24YBiABKAkSHQoVZGVwYXJ0dXJlX3JlYXNvbl9jb2RlGAcgASgJEhwKD3VubmFtZWRfc3VycGx1cxgIIAEoDUgAiAEBEhMKC2lzX3NldHRsaW5nGAkgASgIQhIKEF91bm5hbWVkX3N1cnBsdXMiWwoORXRjZFJvc3RlclNwZWMSKQoHbWVtYmVycxgBIAMoCzIYLmJhdHV0YS5FdGNkUm9zdGVyTWVtYmVyEg0KBWVycm9yGAIgASgJEg8KB3JlbW92ZWQYAyADKAki3AEKEEV0Y2RSb3N0ZXJNZW1iZXISCgoCaWQYASABKAkSEAoIaG9zdG5hbWUYAiABKAkSEgoKaXNfbGVhcm5lchgDIAEoCBIPCgdtYWNoaW5lGAQgASgJEjEKDW1hY2hpbmVfc2luY2UYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi8KC3N0cmF5X3NpbmNlGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZyZWFzb24YByABKAkSEQoJcGVlcl91cmxzGBQgAygJIukBChVNYWNoaW5lQXNzaWdubWVudFNwZWMSDwoHY2x1c3RlchgBIAEoCRISCgptZW1iZXJzaGlwGAIgASgJEj8KCXZhcmlhYmxlcxgDIAMoCzIsLmJhdHV0YS5NYWNoaW5lQXNzaWdubWVudFNwZWMuVmFyaWFibGVzRW50cnkSEwoLaXNfcHJvdmlkZWQYBCABKAgSDgoGcmVhc29uGAUgASgJEhMKC3JlYXNvbl9jb2RlGAYgASgJGjAKDlZhcmlhYmxlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAFiBnByb3RvMw", [file_google_protobuf_timestamp]);
+  fileDesc("ChdiYXR1dGEvbWVtYmVyc2hpcC5wcm90bxIGYmF0dXRhIp4CChhNYWNoaW5lU2V0QWxsb2NhdGlvblNwZWMSDgoGd2FudGVkGAEgASgNEg8KB21pc3NpbmcYAiABKA0SDgoGcmVhc29uGAMgASgJEg8KB21pc2ZpdHMYBCADKAkSDgoGZm9ybWVyGAUgAygJEhgKEGRlcGFydHVyZV9yZWFzb24YBiABKAkSHQoVZGVwYXJ0dXJlX3JlYXNvbl9jb2RlGAcgASgJEhwKD3VubmFtZWRfc3VycGx1cxgIIAEoDUgAiAEBEhMKC2lzX3NldHRsaW5nGAkgASgIEjAKEGNvdW50ZWRfcmVtb3ZhbHMYCiADKAsyFi5iYXR1dGEuQ291bnRlZFJlbW92YWxCEgoQX3VubmFtZWRfc3VycGx1cyLAAQoOQ291bnRlZFJlbW92YWwSDwoHbWFjaGluZRgBIAEoCRItCglqb2luZWRfYXQYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi0KCXBhc3NlZF9hdBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKwoHbGVmdF9hdBgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKaXNfcmVzaXplZBgFIAEoCCJbCg5FdGNkUm9zdGVyU3BlYxIpCgdtZW1iZXJzGAEgAygLMhguYmF0dXRhLkV0Y2RSb3N0ZXJNZW1iZXISDQoFZXJyb3IYAiABKAkSDwoHcmVtb3ZlZBgDIAMoCSLcAQoQRXRjZFJvc3Rlck1lbWJlchIKCgJpZBgBIAEoCRIQCghob3N0bmFtZRgCIAEoCRISCgppc19sZWFybmVyGAMgASgIEg8KB21hY2hpbmUYBCABKAkSMQoNbWFjaGluZV9zaW5jZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLwoLc3RyYXlfc2luY2UYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBnJlYXNvbhgHIAEoCRIRCglwZWVyX3VybHMYFCADKAki6QEKFU1hY2hpbmVBc3NpZ25tZW50U3BlYxIPCgdjbHVzdGVyGAEgASgJEhIKCm1lbWJlcnNoaXAYAiABKAkSPwoJdmFyaWFibGVzGAMgAygLMiwuYmF0dXRhLk1hY2hpbmVBc3NpZ25tZW50U3BlYy5WYXJpYWJsZXNFbnRyeRITCgtpc19wcm92aWRlZBgEIAEoCBIOCgZyZWFzb24YBSABKAkSEwoLcmVhc29uX2NvZGUYBiABKAkaMAoOVmFyaWFibGVzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4AWIGcHJvdG8z", [file_google_protobuf_timestamp]);
 
 /**
  * The difference between the desired and the actual machines of a machine set.
@@ -89,6 +89,13 @@ export type MachineSetAllocationSpec = Message<"batuta.MachineSetAllocationSpec"
    * @generated from field: bool is_settling = 9;
    */
   isSettling: boolean;
+
+  /**
+   * The removals that deletion protection has let pass without a consent, until an hour after each.
+   *
+   * @generated from field: repeated batuta.CountedRemoval counted_removals = 10;
+   */
+  countedRemovals: CountedRemoval[];
 };
 
 /**
@@ -97,6 +104,53 @@ export type MachineSetAllocationSpec = Message<"batuta.MachineSetAllocationSpec"
  */
 export const MachineSetAllocationSpecSchema: GenMessage<MachineSetAllocationSpec> = /*@__PURE__*/
   messageDesc(file_batuta_membership, 0);
+
+/**
+ * A removal that deletion protection counts together with later ones.
+ *
+ * @generated from message batuta.CountedRemoval
+ */
+export type CountedRemoval = Message<"batuta.CountedRemoval"> & {
+  /**
+   * @generated from field: string machine = 1;
+   */
+  machine: string;
+
+  /**
+   * When the machine joined the set. A machine that leaves and rejoins counts as a new one.
+   *
+   * @generated from field: google.protobuf.Timestamp joined_at = 2;
+   */
+  joinedAt?: Timestamp | undefined;
+
+  /**
+   * When deletion protection let the removal pass.
+   *
+   * @generated from field: google.protobuf.Timestamp passed_at = 3;
+   */
+  passedAt?: Timestamp | undefined;
+
+  /**
+   * Absent until the machine has left.
+   *
+   * @generated from field: google.protobuf.Timestamp left_at = 4;
+   */
+  leftAt?: Timestamp | undefined;
+
+  /**
+   * The machine left for a smaller size, and not by its name.
+   *
+   * @generated from field: bool is_resized = 5;
+   */
+  isResized: boolean;
+};
+
+/**
+ * Describes the message batuta.CountedRemoval.
+ * Use `create(CountedRemovalSchema)` to create a new message.
+ */
+export const CountedRemovalSchema: GenMessage<CountedRemoval> = /*@__PURE__*/
+  messageDesc(file_batuta_membership, 1);
 
 /**
  * The etcd members of a cluster and the machines that run them.
@@ -129,7 +183,7 @@ export type EtcdRosterSpec = Message<"batuta.EtcdRosterSpec"> & {
  * Use `create(EtcdRosterSpecSchema)` to create a new message.
  */
 export const EtcdRosterSpecSchema: GenMessage<EtcdRosterSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_membership, 1);
+  messageDesc(file_batuta_membership, 2);
 
 /**
  * A member of etcd.
@@ -195,7 +249,7 @@ export type EtcdRosterMember = Message<"batuta.EtcdRosterMember"> & {
  * Use `create(EtcdRosterMemberSchema)` to create a new message.
  */
 export const EtcdRosterMemberSchema: GenMessage<EtcdRosterMember> = /*@__PURE__*/
-  messageDesc(file_batuta_membership, 2);
+  messageDesc(file_batuta_membership, 3);
 
 /**
  * The values of a machine's variables that come from a host name pattern or an address pool.
@@ -247,5 +301,5 @@ export type MachineAssignmentSpec = Message<"batuta.MachineAssignmentSpec"> & {
  * Use `create(MachineAssignmentSpecSchema)` to create a new message.
  */
 export const MachineAssignmentSpecSchema: GenMessage<MachineAssignmentSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_membership, 3);
+  messageDesc(file_batuta_membership, 4);
 
