@@ -71,8 +71,8 @@ export const ANNOTATION_SCALED_DOWN = "batuta.altlinux.org/scaled-down";
 export const ANNOTATION_MAY_DRAIN = "batuta.altlinux.org/may-drain";
 /** On a MachineSetNode that is being deleted: its removal can no longer be canceled. */
 export const ANNOTATION_MAY_LEAVE = "batuta.altlinux.org/may-leave";
-/** On a MachineSetNode of a protected cluster that was deleted without a plan: `pending`, `allowed` or `held`. */
-export const ANNOTATION_UNPLANNED_REMOVAL = "batuta.altlinux.org/unplanned-removal";
+/** On a MachineSetNode that is being deleted: what has allowed the wipe of its machine, or `held`. Only the server writes it. */
+export const ANNOTATION_WIPE_CONSENT = "batuta.altlinux.org/wipe-consent";
 /** On a MachineSet: comma-separated machine UUIDs to remove first on scale-down. @setting */
 export const ANNOTATION_LEAVE_FIRST = "batuta.altlinux.org/leave-first";
 

@@ -13,7 +13,7 @@ import { listFiles, readFiles } from "./tree.ts";
 const INTERNAL = [
   // On resources that clients or providers write, which could drop a field.
   "abandoned cluster-lock-guard cluster-locked-by-apply ended-power-off may-drain may-leave",
-  "replaces restore-from scaled-down status-before-wipe taken-by unplanned-removal",
+  "replaces restore-from scaled-down status-before-wipe taken-by wipe-consent",
   // Read by released clients.
   "backup-request image-sources not-ready-code origin site-revision talos-version",
   "was-ready",

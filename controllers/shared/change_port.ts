@@ -13,6 +13,7 @@ import type { ApplyChangesReply, ChangePlan } from "../../proto/gen/batuta/chang
 import type { PastChange } from "../../proto/gen/batuta/history_pb.ts";
 import type { Change } from "../../proto/gen/batuta/preview_pb.ts";
 import type { Role } from "../../resources/auth/roles.ts";
+import type { WipeConsent } from "../../resources/cluster/wipe_consent.ts";
 
 /** Resources in one plan or sync; `apply` writes more without a plan. @limit Files and git */
 export const MAX_CHANGES = 10_000;
@@ -45,11 +46,11 @@ export interface ChangePort {
   /** The current role on a cluster or on the server; `undefined` if the account is gone. */
   roleOf(account: StoredAccount | undefined, cluster?: string): Role | undefined;
   plan(changes: readonly Change[], actor: Actor): Promise<ChangePlan>;
-  /** Refusals and failures are in the reply. */
+  /** Refusals and failures are in the reply. Without `reviewed`, a wipe has no consent. */
   apply(
     changes: readonly Change[],
     actor: Actor,
-    reviewed?: { readonly fingerprint: string },
+    reviewed?: { readonly fingerprint: string; readonly consent?: WipeConsent },
   ): Promise<ApplyChangesReply>;
   /**
    * Applies one resource; a draft with a version replaces only that version.

@@ -61,7 +61,8 @@ export const MachineSetSlots = defineResource({
 
 /**
  * The machines that a set lacks or must remove, and why; the ID is the machine set's ID. For a set
- * without a machine class, this resource exists only during a removal or replacement.
+ * without a machine class, this resource exists only during a removal or replacement, and
+ * after one that deletion protection counts.
  */
 export const MachineSetAllocation = defineResource({
   type: "MachineSetAllocations.batuta.altlinux.org",

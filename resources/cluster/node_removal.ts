@@ -19,16 +19,16 @@ import {
   ANNOTATION_REPLACE,
   ANNOTATION_REPLACES,
   ANNOTATION_SCALED_DOWN,
-  ANNOTATION_UNPLANNED_REMOVAL,
+  ANNOTATION_WIPE_CONSENT,
 } from "../labels.ts";
 import { MachineSetNode } from "./machine_set.ts";
 
-/** The annotations that the allocation sets on a node that is being deleted. */
+/** The annotations that only the server sets, on a node that is being deleted. */
 export const REMOVAL_ANNOTATIONS = [
   ANNOTATION_SCALED_DOWN,
   ANNOTATION_MAY_DRAIN,
   ANNOTATION_MAY_LEAVE,
-  ANNOTATION_UNPLANNED_REMOVAL,
+  ANNOTATION_WIPE_CONSENT,
 ];
 
 /** Whether the removal of a MachineSetNode has left the queue of its machine set. */
@@ -52,31 +52,6 @@ export function describeLeaving(node: Metadata | undefined, cancel: string): str
   return `it is leaving its cluster${
     isRemovalCancelable(node) ? `; ${cancel} keeps it` : ", and that can no longer be canceled"
   }`;
-}
-
-/** What deletion protection has decided about a removal that no plan has shown. */
-export type UnplannedStage = "pending" | "allowed" | "held";
-
-/** The stage of an unplanned removal that can still be canceled; absent for any other node. */
-export function unplannedStageOf(node: Metadata): UnplannedStage | undefined {
-  const stage = node.annotations[ANNOTATION_UNPLANNED_REMOVAL];
-  if (stage === undefined || !isRemovalCancelable(node)) return undefined;
-  return stage === "allowed" || stage === "held" ? stage : "pending";
-}
-
-/** Whether deletion protection keeps a removal from starting. */
-export function waitsForProtection(node: Metadata): boolean {
-  const stage = unplannedStageOf(node);
-  return stage === "pending" || stage === "held";
-}
-
-/** The metadata of the update that sets the stage. A hold also ends a drain that has begun. */
-export function withUnplannedStage(node: Metadata, stage: UnplannedStage | undefined): Metadata {
-  const annotations = { ...node.annotations };
-  if (stage === undefined) delete annotations[ANNOTATION_UNPLANNED_REMOVAL];
-  else annotations[ANNOTATION_UNPLANNED_REMOVAL] = stage;
-  if (stage === "held") delete annotations[ANNOTATION_MAY_DRAIN];
-  return { ...node, annotations };
 }
 
 /** Whether an update cancels the removal of a machine. No other deletion can be undone. */

@@ -132,7 +132,7 @@ export const RiskReason = defineReasons({
     approve("Approve the risk, if another machine takes over the address."),
   ),
   DeletionProtected: risk(
-    "A client without a plan, such as Terraform or omnictl, removes a whole machine set or half of the control planes from a cluster with deletion protection, or deletes ten of its machines at once by name.",
+    "A client without a plan, such as Terraform or omnictl, removes a whole machine set or half of the control planes from a cluster with deletion protection, at once or within an hour, or deletes ten of its machines at once by name.",
     step("Stop the client, and cancel the removal of each machine.", {
       loss: "change",
       loses: "the removals",

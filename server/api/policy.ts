@@ -31,6 +31,8 @@ import { authorizeDeferredChanges } from "./deferred_changes.ts";
 import { authorizeUrlChecks } from "./url_checks.ts";
 import { cancelsRemoval } from "../../resources/cluster/node_removal.ts";
 import { isAdminRisk, RiskAcknowledgement } from "../../resources/risk/risk.ts";
+import { withStoredRemovalMarks } from "./removal_marks.ts";
+import { lacksConsent } from "../../resources/cluster/wipe_consent.ts";
 import { createProviderJoinUrl } from "./provider_join_url.ts";
 
 export interface PolicyOptions {
@@ -44,13 +46,14 @@ export interface PolicyOptions {
 
 /**
  * Keeps the controllers' finalizers on a running resource. `omnictl apply` sends none, so every
- * controller would write its own again, and a deletion in between would skip their cleanup.
+ * controller would write its own again, and a deletion in between would skip their cleanup. A node
+ * keeps them until its wipe has a consent, because its machine is wiped as soon as it is gone.
  */
 function withControllerFinalizers(draft: ResourceDraft, state: StateView): ResourceDraft {
   const { metadata, protoSpec, yamlSpec } = draft;
   const stored = state.peek(metadata)?.metadata;
   const staysRunning = stored?.phase === "running" || cancelsRemoval(stored, metadata);
-  if (!staysRunning || !stored?.finalizers.length) return draft;
+  if (!stored?.finalizers.length || !staysRunning && !lacksConsent(stored)) return draft;
   const kept = stored.finalizers.filter((name) => state.peek(refOf(Controller, name)));
   const finalizers = [...new Set([...metadata.finalizers, ...kept])];
   return { metadata: { ...metadata, finalizers }, protoSpec, yamlSpec };
@@ -96,7 +99,10 @@ export function createPolicy(
           { authorizer, state },
           withPauseAuthors(
             { authorizer, state },
-            withControllerFinalizers(withLockGuard(corrected(draft)), state),
+            withControllerFinalizers(
+              withStoredRemovalMarks(withLockGuard(corrected(draft)), state),
+              state,
+            ),
             caller,
           ),
           caller,

@@ -44,6 +44,7 @@ import { forecastForced } from "./write_risks.ts";
 import { createWriter, type WriterOptions } from "./writer.ts";
 import { TalosExtensions } from "../../resources/media/media.ts";
 import { cancelsRemoval } from "../../resources/cluster/node_removal.ts";
+import type { WipeConsent } from "../../resources/cluster/wipe_consent.ts";
 import { withResizes } from "./resizes.ts";
 import { afterAdoption } from "../api/adoption_lock.ts";
 
@@ -56,6 +57,8 @@ export interface ChangeSetOptions extends Omit<PreviewOptions, "state">, WriterO
 export interface ApplyOptions {
   readonly force?: boolean;
   readonly fingerprint?: string;
+  /** What allows the wipes of the changes. By default that is their plan, if it has a fingerprint. */
+  readonly consent?: WipeConsent | undefined;
 }
 
 /**
@@ -149,7 +152,7 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
         };
         return planOf(trial, replyOf(trial, await predict(trial)));
       }),
-    async apply(changes, requester, { force = false, fingerprint = "" } = {}) {
+    async apply(changes, requester, { force = false, fingerprint = "", consent } = {}) {
       const { plan, unforced, ...writes } = await inTurn(requester, async () => {
         const checks = { ...options, ...extendPolicy && { extendPolicy } };
         const trial = await tryChanges(checks, changes, requester, tryAs(requester)).then(
@@ -175,7 +178,8 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
         const failure = problemOf(0, planChanged());
         return create(ApplyChangesReplySchema, { plan, failure });
       }
-      return create(ApplyChangesReplySchema, { plan, ...await write(writes, requester) });
+      const granted = consent ?? (fingerprint === "" ? undefined : "plan");
+      return create(ApplyChangesReplySchema, { plan, ...await write(writes, requester, granted) });
     },
   };
 }

@@ -32,9 +32,10 @@ import { hasChanged } from "../../resources/rules.ts";
 import { predictResize } from "../view/preview/resize.ts";
 import type { PlannedResize, Requester, Step, Trial } from "../view/preview/trial.ts";
 import { lookupsOf } from "../../controllers/shared/state_lookups.ts";
-import { asUnplanned } from "./unplanned_removals.ts";
+import { type WipeConsent, withWipeRecord } from "../../resources/cluster/wipe_consent.ts";
 
-interface Client extends Pick<Requester, "caller" | "isUnplanned"> {
+interface Client extends Pick<Requester, "caller"> {
+  readonly consent: WipeConsent | undefined;
   readonly state: StateCore;
   readonly policy: AccessPolicy;
 }
@@ -125,7 +126,7 @@ function checkCurrent(state: StateCore, resize: PlannedResize): void {
  * @throws CodedError with the detail `isPartial` if something was written.
  */
 export function writeResize(
-  { state, policy, caller, isUnplanned }: Client,
+  { state, policy, caller, consent }: Client,
   resize: PlannedResize,
   size: { check(): void; write(): Promise<void> },
 ): Promise<void> {
@@ -135,8 +136,7 @@ export function writeResize(
       retryOnConflict(async () => {
         const wanted = nextOf(state, resize, id);
         if (wanted === undefined) return;
-        const isMarked = isUnplanned && wanted.phase === "tearingDown";
-        const next = isMarked ? asUnplanned(state, wanted) : wanted;
+        const next = wanted.phase === "running" ? wanted : withWipeRecord(wanted, consent);
         const draft = draftOf(MachineSetNode, next, { spec: {} });
         const record = policy.record?.("update", next, caller, draft);
         await state.update(draft);

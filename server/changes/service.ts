@@ -21,10 +21,8 @@ export function createChangeSetService(
     plan: ({ changes, now }, call) =>
       changeSets.plan(changes, { ...requesterOf(call), isDryRun: true, isUrgent: now }),
     owners: ({ changes }, call) => ({ warnings: changeSets.owners(changes, requesterOf(call)) }),
-    apply(request, call) {
-      const requester = { ...requesterOf(call), isUnplanned: request.fingerprint === "" };
-      return changeSets.apply(request.changes, requester, request);
-    },
+    apply: ({ changes, force, fingerprint }, call) =>
+      changeSets.apply(changes, requesterOf(call), { force, fingerprint }),
     run: (request, call) =>
       run(request, { ...requesterOf(call), isDryRun: request.dryRun, isUrgent: request.now }),
   }, { maxItems: { plan: MAX_CHANGES, apply: MAX_CHANGES } });

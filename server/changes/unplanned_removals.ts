@@ -1,39 +1,38 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Applies deletion protection to the deletions that no plan has shown, such as those of `omnictl`
- * and Terraform. A MachineSetNode is marked, so that its removal is judged together with the others.
- * The deletion of a MachineSet or a Link cannot be canceled, so it needs its approval first.
+ * Applies deletion protection to the deletions of MachineSets and Links that have no consent, such as
+ * those of `omnictl` and Terraform. They cannot be canceled, so they need their approval first.
  *
  * @module
  */
 
 import {
+  isRegistered,
   losesTooMany,
   mayHaveData,
-} from "../../controllers/clusters/allocation/unplanned_removals.ts";
+  readSetLosses,
+} from "../../controllers/clusters/allocation/counted_removals.ts";
 import {
   riskOfSetRemoval,
   riskOfUnregistering,
 } from "../../controllers/safety/risk/unplanned_removals.ts";
 import { type Risk, riskIdOf } from "../../controllers/safety/risk_decision.ts";
 import { lookupsOf } from "../../controllers/shared/state_lookups.ts";
+import type { Clock } from "../../lib/base/clock.ts";
 import { CodedError } from "../../lib/base/errors.ts";
-import { retryOnConflict } from "../../lib/base/retry.ts";
 import { sh } from "../../lib/base/shell.ts";
 import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
 import { type Metadata, type Ref, refOf } from "../../lib/cosi/resource.ts";
-import type { State, WriteOptions } from "../../lib/cosi/state/state.ts";
-import { draftOf, listResources, peekResource, type StateView } from "../../lib/cosi/typed.ts";
+import { listResources, peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { protectsMachines } from "../../resources/cluster/deletion_protection.ts";
 import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
-import { unplannedStageOf, withUnplannedStage } from "../../resources/cluster/node_removal.ts";
+import { lacksConsent } from "../../resources/cluster/wipe_consent.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { RISK_POLICY_ID, RiskAcknowledgement, RiskPolicy } from "../../resources/risk/risk.ts";
-import { isBrowser } from "../api/browsers.ts";
 
 /** The stored metadata, if the resource is of this type and is not being deleted. */
 function findRunning(
@@ -60,9 +59,9 @@ function listNodes(state: StateView, set: Metadata): Metadata[] {
   );
 }
 
-/** Whether no plan or approval has removed the node. */
-function lacksConsent(node: Metadata): boolean {
-  return node.phase === "running" || unplannedStageOf(node) !== undefined;
+/** Whether nothing has allowed the wipe of the node's machine. */
+function needsConsent(node: Metadata): boolean {
+  return node.phase === "running" || lacksConsent(node);
 }
 
 function requireApproval(state: StateView, set: Metadata, action: string, risk: Risk): void {
@@ -80,72 +79,46 @@ function checkSetRemoval(state: StateView, ref: Ref): void {
   const set = findRunning(state, ref, MachineSet);
   if (set === undefined) return;
   const nodes = listNodes(state, set).filter((node) =>
-    lacksConsent(node) && isProtectedNode(state, node)
+    needsConsent(node) && isProtectedNode(state, node)
   );
   if (nodes.length === 0) return;
   requireApproval(state, set, `delete machine set "${set.id}"`, riskOfSetRemoval(set.id, nodes));
 }
 
 /** The deletion of a Link, or of its Machine, takes a member out of its cluster at once. */
-function checkUnregistering(state: StateView, { type, id }: Ref): void {
+function checkUnregistering(state: StateView, { type, id }: Ref, nowMs: number): void {
   if (type !== Link.type && type !== Machine.type) return;
   const { find, isLeaving } = lookupsOf(state);
-  const isRegistered = (machine: string): boolean =>
-    find(Link, machine) !== undefined && !isLeaving(Link, machine);
   const node = find(MachineSetNode, id)?.metadata;
-  if (!isProtectedNode(state, node) || !lacksConsent(node) || !isRegistered(id)) return;
+  if (!isProtectedNode(state, node) || !needsConsent(node) || !isRegistered(state, id)) return;
   const set = findRunning(
     state,
     refOf(MachineSet, node.labels[LABEL_MACHINE_SET] ?? ""),
     MachineSet,
   );
   if (set === undefined) return;
-  const members = listNodes(state, set).filter(lacksConsent);
-  const staying =
-    members.filter((other) =>
-      other.id !== id && !isLeaving(MachineSetNode, other.id) && isRegistered(other.id)
-    ).length;
-  if (!losesTooMany(set, { staying, leaving: members.length - staying })) return;
+  const leaving = listNodes(state, set).filter((other) =>
+    needsConsent(other) && (other.id === id || isLeaving(MachineSetNode, other.id))
+  );
+  if (!losesTooMany(readSetLosses(state, set, nowMs), leaving)) return;
   requireApproval(state, set, `remove machine "${id}"`, riskOfUnregistering(set, node));
 }
 
 /**
- * Checks an unplanned deletion that cannot be canceled.
+ * Checks a deletion that has no consent, and cannot be canceled.
  *
  * @throws CodedError if a protected cluster would lose too many machines, and that is not approved.
  */
-export function checkUnplannedRemoval(state: StateView, ref: Ref): void {
+export function checkUnplannedRemoval(state: StateView, ref: Ref, nowMs: number): void {
   checkSetRemoval(state, ref);
-  checkUnregistering(state, ref);
+  checkUnregistering(state, ref, nowMs);
 }
 
-/** The metadata of a node's unplanned removal, with the mark if the node is protected. */
-export function asUnplanned(state: StateView, removed: Metadata): Metadata {
-  return isProtectedNode(state, removed) ? withUnplannedStage(removed, "pending") : removed;
-}
-
-/** Starts an unplanned deletion, like `State.teardown`. The mark and the phase are one write. */
-export function tearDownUnplanned(
-  state: State & StateView,
-  ref: Ref,
-  options: WriteOptions = {},
-): Promise<boolean> {
-  return retryOnConflict(async () => {
-    const node = findRunning(state, ref, MachineSetNode);
-    if (!isProtectedNode(state, node)) return await state.teardown(ref, options);
-    const next = withUnplannedStage({ ...node, phase: "tearingDown" }, "pending");
-    const { metadata } = await state.update(draftOf(MachineSetNode, next, { spec: {} }), options);
-    return metadata.finalizers.length === 0;
-  });
-}
-
-/**
- * Extends the policy of the state service. The web interface has shown a plan, and is exempt. That
- * grants nothing: a caller who may delete may also approve.
- */
+/** Extends the policy of the state service, none of whose deletions has a consent. */
 export function withDeletionProtection(
   policy: AccessPolicy,
-  state: State & StateView,
+  state: StateView,
+  clock: Pick<Clock, "nowMs">,
 ): AccessPolicy {
   return {
     ...policy,
@@ -154,19 +127,8 @@ export function withDeletionProtection(
       // Older clients start a deletion with an update.
       const isRemoval = verb === "teardown" || verb === "destroy" ||
         draft?.metadata.phase === "tearingDown";
-      if (!isRemoval || isBrowser(caller)) return;
-      checkUnplannedRemoval(state, { ...target, id: target.id ?? "" });
+      if (!isRemoval) return;
+      checkUnplannedRemoval(state, { ...target, id: target.id ?? "" }, clock.nowMs());
     },
-    complete(sent, caller) {
-      const draft = policy.complete?.(sent, caller) ?? sent;
-      const { metadata } = draft;
-      const isMarked = metadata.phase === "tearingDown" && !isBrowser(caller) &&
-        isProtectedNode(state, findRunning(state, metadata, MachineSetNode));
-      return isMarked ? { ...draft, metadata: withUnplannedStage(metadata, "pending") } : draft;
-    },
-    teardown: (ref, caller, options) =>
-      ref.type !== MachineSetNode.type || isBrowser(caller)
-        ? undefined
-        : tearDownUnplanned(state, ref, options),
   };
 }

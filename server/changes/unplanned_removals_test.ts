@@ -32,7 +32,7 @@ async function unregisterAll(clusterMachineConfigSha256: string): Promise<string
     });
   }
   const results = await Promise.allSettled(ids.map(async (id) => {
-    checkUnplannedRemoval(state, refOf(Link, id));
+    checkUnplannedRemoval(state, refOf(Link, id), Date.now());
     await state.teardown(refOf(Link, id));
   }));
   await state.close();

@@ -29,7 +29,9 @@ import { isDecryptedSecret, writeSecret } from "./secret_steps.ts";
 import type { SecretRecords } from "./secrets.ts";
 import { cancelsRemoval } from "../../resources/cluster/node_removal.ts";
 import { writeResize } from "./resizes.ts";
-import { checkUnplannedRemoval, tearDownUnplanned } from "./unplanned_removals.ts";
+import { checkUnplannedRemoval } from "./unplanned_removals.ts";
+import { tearDownWithConsent } from "./wipe_consent.ts";
+import type { WipeConsent } from "../../resources/cluster/wipe_consent.ts";
 
 export interface WriterOptions extends SecretRecords {
   readonly state: StateCore;
@@ -49,6 +51,8 @@ export interface WriteResult {
 interface Run extends WriterOptions, Requester {
   /** The resources that the set deletes, including deletions that an earlier attempt started. */
   readonly deleting: readonly Ref[];
+  /** What allows the wipes that the set causes. */
+  readonly consent: WipeConsent | undefined;
 }
 
 interface Client extends Pick<Run, "policy" | "caller"> {
@@ -68,9 +72,13 @@ const DELETION_POLL_MS = 100;
 /** Creates the writer. It refuses a set that overlaps with a set that is being written. */
 export function createWriter(
   options: WriterOptions,
-): (trial: Pick<Trial, "steps" | "deletions">, requester: Requester) => Promise<WriteResult> {
+): (
+  trial: Pick<Trial, "steps" | "deletions">,
+  requester: Requester,
+  consent?: WipeConsent,
+) => Promise<WriteResult> {
   const claimed = new Set<string>();
-  return async ({ steps, deletions }, requester) => {
+  return async ({ steps, deletions }, requester, consent) => {
     const firsts = new Map(steps.toReversed().map((step) => [describeRef(step.ref), step]));
     for (const [key, step] of firsts) {
       if (claimed.has(key) || isStale(options.state.peek(step.ref), step)) {
@@ -79,7 +87,7 @@ export function createWriter(
     }
     for (const key of firsts.keys()) claimed.add(key);
     try {
-      return await writeAll({ ...options, ...requester, deleting: deletions }, steps);
+      return await writeAll({ ...options, ...requester, deleting: deletions, consent }, steps);
     } finally {
       for (const key of firsts.keys()) claimed.delete(key);
     }
@@ -225,7 +233,7 @@ function submit(run: Run, step: Step): Promise<void> {
   if (isStale(stored, step)) throw changedMeanwhile(ref);
   run.policy.check("teardown", ref, run.caller);
   run.policy.check("destroy", ref, run.caller);
-  if (run.isUnplanned) checkUnplannedRemoval(run.state, ref);
+  if (run.consent === undefined) checkUnplannedRemoval(run.state, ref, run.clock.nowMs());
   return remove(run, ref);
 }
 
@@ -269,7 +277,7 @@ function submitWrite(
 
 /** Starts a deletion. The engine destroys the resource once its finalizers are removed. */
 async function remove(
-  { state, policy, caller, signal, isUnplanned }: Run,
+  { state, policy, caller, signal, consent }: Run,
   ref: Ref,
 ): Promise<void> {
   const [begun, finished] = (["teardown", "destroy"] as const).map((verb) =>
@@ -277,7 +285,7 @@ async function remove(
   );
   const removal = createRemovals(state)(ref);
   const isReady = await (removal?.begin() ??
-    (isUnplanned ? tearDownUnplanned(state, ref) : state.teardown(ref)));
+    tearDownWithConsent(state, ref, consent));
   begun?.();
   if (!isReady) return;
   try {

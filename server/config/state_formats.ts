@@ -80,6 +80,10 @@ const CHANGES: Readonly<Record<number, readonly string[]>> = {
     "backed up on a schedule, and etcd is defragmented within the maintenance windows.",
     "Backups that were taken without a schedule never expire. An older server would delete them.",
   ],
+  10: [
+    "Each removal stores what has allowed its wipe. An older server would wipe the machines that " +
+    "deletion protection holds.",
+  ],
 };
 
 /** Returns the notes for upgrading a state from `format`; none for the current format. */

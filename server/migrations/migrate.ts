@@ -28,6 +28,7 @@ import { newDefaults } from "./new_defaults.ts";
 import { outdatedMasks } from "./outdated_masks.ts";
 import { outOfServiceStatuses } from "./out_of_service.ts";
 import { inactiveResources } from "./inactive_resources.ts";
+import { wipeConsents } from "./wipe_consents.ts";
 
 /** The steps, in the order in which they run. */
 const MIGRATIONS: readonly Migration[] = [
@@ -44,6 +45,7 @@ const MIGRATIONS: readonly Migration[] = [
   rolloutControls,
   typedWaits,
   inactiveResources,
+  wipeConsents,
 ];
 
 /** Runs all steps, and returns the number of converted resources. */

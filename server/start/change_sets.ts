@@ -58,7 +58,7 @@ export function openWritePath(
   const declared = new Set(CATALOGUE.map(({ type }) => type));
   const service = createStateService(state, {
     policy: withWriteRisks(
-      withDeletionProtection(policy, state),
+      withDeletionProtection(policy, state, systemClock),
       state,
       (change, caller) => changeSets.preview([change], { caller, signal: context.signal }),
     ),

@@ -7,10 +7,14 @@
  */
 
 import { systemClock } from "../../../lib/base/clock.ts";
-import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { instantMs, type Ref } from "../../../lib/cosi/resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
+import { findRaw } from "../../../lib/cosi/typed.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import type { Channel } from "../../../lib/rpc/channel.ts";
@@ -22,7 +26,13 @@ import {
   willAsk,
 } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { deleteChange, planChanges, refusalOf, warnOfOwners } from "../plan/change_set.ts";
+import {
+  applyChanges,
+  deleteChange,
+  planChanges,
+  refusalOf,
+  warnOfOwners,
+} from "../plan/change_set.ts";
 import { untilInterrupted } from "../signal.ts";
 import { resolveType } from "./type_names.ts";
 import { readSelector, readTimeout } from "../usage.ts";
@@ -43,6 +53,9 @@ const EXPLAIN_AFTER_MS = 2000;
 const RETRY_MS = 1_000;
 /** The number of concurrent deletions. */
 const PARALLEL = 8;
+
+/** The types whose deletion can take machines out of a cluster. */
+const ERASING = [Cluster, MachineSet, MachineSetNode, Link, Machine];
 
 /** The number of IDs that the confirmation names. */
 const MAX_NAMES = 10;
@@ -83,15 +96,7 @@ export async function runDelete(
     const asks = willAsk(options) && refs.length > 0;
     // A plan ignores a missing resource, but a typo should fail before the question.
     if (asks && refs.length <= MAX_NAMES) await Promise.all(refs.map((ref) => state.get(ref)));
-    // A machine set or a cluster can gain machines during the question.
-    let agreed: ReadonlySet<string> | undefined;
-    while (asks) {
-      const { listLosses } = await import("../plan/consent.ts");
-      const plan = await planDeletions(channel, refs);
-      const losses = new Set(plan ? listLosses(plan) : []);
-      if (agreed?.isSupersetOf(losses)) break;
-      if (plan) await showEffects(plan);
-      agreed = losses;
+    const ask = async (): Promise<void> => {
       const names = (await readHostNames(state)).inText(found.slice(0, MAX_NAMES).join(", "));
       const more = found.length > MAX_NAMES ? ` and ${found.length - MAX_NAMES} more` : "";
       await confirm({
@@ -102,8 +107,47 @@ export async function runDelete(
           ? `${found.length} clusters`
           : found[0],
       }, options);
+    };
+    const begun = asks ? await beginAsPlanned(state, channel, refs, ask) : undefined;
+    await untilInterrupted((signal) =>
+      removeAll(state, refs, { wait: options.wait, timeoutMs, begun }, signal)
+    );
+  });
+}
+
+/** When each resource was created, for deletions that have begun. A class may create it again. */
+type Begun = ReadonlyMap<Ref, number>;
+
+/**
+ * Shows the plan, and asks. Deletions that can wipe machines then begin with its fingerprint, because
+ * a machine set or a cluster can gain machines until the write.
+ */
+async function beginAsPlanned(
+  state: State,
+  channel: Channel,
+  refs: readonly Ref[],
+  ask: () => Promise<void>,
+): Promise<Begun | undefined> {
+  const { listLosses, whileOutdated } = await import("../plan/consent.ts");
+  const isErasing = ERASING.some(({ type }) => type === refs[0]?.type);
+  let agreed: ReadonlySet<string> | undefined;
+  return await whileOutdated(async () => {
+    for (;;) {
+      const plan = await planDeletions(channel, refs);
+      const losses = new Set(plan ? listLosses(plan) : []);
+      if (!agreed?.isSupersetOf(losses)) {
+        if (plan) await showEffects(plan);
+        agreed = losses;
+        await ask();
+        continue;
+      }
+      if (!plan || !isErasing) return undefined;
+      const begun = new Map<Ref, number>();
+      for (const ref of refs) begun.set(ref, await readCreatedMs(state, ref));
+      const { fingerprint } = plan;
+      await applyChanges(channel, refs.map(deleteChange), { force: true, fingerprint });
+      return begun;
     }
-    await untilInterrupted((signal) => removeAll(state, refs, options.wait, timeoutMs, signal));
   });
 }
 
@@ -127,16 +171,15 @@ async function showEffects(plan: ChangePlan): Promise<void> {
 async function removeAll(
   state: State,
   refs: readonly Ref[],
-  wait: boolean,
-  timeoutMs: number,
+  { wait, timeoutMs, begun }: { wait: boolean; timeoutMs: number; begun: Begun | undefined },
   interrupt: AbortSignal,
 ): Promise<void> {
   const queue = [...refs];
   const open = new Set(refs);
   const work = async (signal: AbortSignal): Promise<void> => {
     for (let ref; !signal.aborted && (ref = queue.shift());) {
-      if (wait) await removeOne(state, ref, signal);
-      else await state.teardown(ref);
+      if (!begun) await (wait ? removeOne(state, ref, signal) : state.teardown(ref));
+      else if (wait) await untilGone(state, ref, begun.get(ref) ?? 0, signal);
       if (signal.aborted) return;
       open.delete(ref);
       console.log(`${ref.type}/${ref.id} ${wait ? "removed" : "marked for removal"}`);
@@ -149,12 +192,42 @@ async function removeAll(
     });
   } catch (error) {
     // The server continues only the deletions that have started.
-    for (const ref of codeOf(error) === "deadlineExceeded" ? open : []) {
+    for (const ref of !begun && codeOf(error) === "deadlineExceeded" ? open : []) {
       await state.teardown(ref).catch((cause) => {
         if (codeOf(cause) !== "notFound") throw cause;
       });
     }
     throw error;
+  }
+}
+
+/** 0 for a resource that is gone. */
+function readCreatedMs(state: State, ref: Ref): Promise<number> {
+  return state.get(ref).then(({ metadata }) => instantMs(metadata.created), (error) => {
+    if (codeOf(error) === "notFound") return 0;
+    throw error;
+  });
+}
+
+/** Waits for a deletion that has begun. Deleting again could hit a new resource of the same ID. */
+async function untilGone(
+  state: State,
+  ref: Ref,
+  createdMs: number,
+  signal: AbortSignal,
+): Promise<void> {
+  const timer = setTimeout(() => void explainDelay(state, ref), EXPLAIN_AFTER_MS);
+  const reader = acrossRestarts(state, Infinity, signal);
+  try {
+    for (; !signal.aborted; await systemClock.sleep(RETRY_MS, signal)) {
+      const metadata = (await findRaw(reader, ref))?.metadata;
+      if (metadata === undefined || instantMs(metadata.created) !== createdMs) return;
+      if (metadata.type === MachineSetNode.type && metadata.phase === "running") {
+        throw new CodedError("aborted", `The deletion of ${ref.type}/${ref.id} was canceled`);
+      }
+    }
+  } finally {
+    clearTimeout(timer);
   }
 }
 

@@ -12,7 +12,7 @@
 import { about, messageOf, type Reason, withContext } from "../../../lib/base/reason.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
-import { instantMs, type Metadata, type Resource } from "../../../lib/cosi/resource.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { sameRecord } from "../../../lib/cosi/state/same_record.ts";
 import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import type { MachineSetAllocation } from "../../../resources/cluster/machine_set_statuses.ts";
@@ -47,8 +47,9 @@ import {
   REMOVAL_ANNOTATIONS,
   scaledDown,
   withoutRemoval,
-  withUnplannedStage,
 } from "../../../resources/cluster/node_removal.ts";
+import { awaitsConsent, withWipeRecord } from "../../../resources/cluster/wipe_consent.ts";
+import { countRemovals } from "./counted_removals.ts";
 import { planResize, type Resize, type ResizeFacts } from "./resize.ts";
 
 type SetResource = Resource<typeof MachineSet>;
@@ -62,8 +63,8 @@ export interface AllocationFacts extends DepartureFacts, ResizeFacts {
   readonly current: Resource<typeof MachineSetAllocation> | undefined;
   /** Why the cluster must not be changed: a lock or an etcd restore. */
   readonly lock: Reason | undefined;
-  /** The cluster has deletion protection. */
-  readonly isProtected?: boolean;
+  /** The machines whose replacement auto-repair has asked for. */
+  readonly repaired?: ReadonlySet<string>;
   /** Why deletion protection keeps removals from starting. */
   readonly protection?: Reason | undefined;
   readonly supply: Supply;
@@ -95,20 +96,18 @@ function annotating({ id, node }: SetMember, ...keys: readonly string[]): NodeCh
   return { id, annotations: { ...node.metadata.annotations, ...added } };
 }
 
-/** A plan names its machines when it writes a size, so no plan has shown one that is chosen here. */
-function removing(node: Metadata, set: SetResource, { isProtected }: AllocationFacts): Metadata {
-  const next = scaledDown(node, sizeOf(set));
-  return isProtected ? withUnplannedStage(next, "pending") : next;
-}
-
-/** A lock refuses a deletion, but not a smaller size, whose removals therefore wait here. */
+/**
+ * Lets removals start, and lets those that are cleared pass their point of no return, unless they
+ * await a consent. A lock refuses a deletion, but not a smaller size, whose removals therefore wait here.
+ */
 function admitting(admitted: readonly SetMember[], facts: AllocationFacts): NodeChange[] {
   return [
     ...admitted.filter(({ node }) =>
       facts.lock === undefined || !(ANNOTATION_SCALED_DOWN in node.metadata.annotations)
     ).map((member) => annotating(member, ANNOTATION_MAY_DRAIN)),
-    ...facts.members.filter(({ id }) => facts.removals.get(id) === "cleared")
-      .map((member) => annotating(member, ANNOTATION_MAY_DRAIN, ANNOTATION_MAY_LEAVE)),
+    ...facts.members.filter(({ id, node }) =>
+      facts.removals.get(id) === "cleared" && !awaitsConsent(node.metadata, facts.isProtected)
+    ).map((member) => annotating(member, ANNOTATION_MAY_DRAIN, ANNOTATION_MAY_LEAVE)),
   ];
 }
 
@@ -121,7 +120,7 @@ export function planAllocation(
   const resize = planResize(set, facts);
   const departures = planDepartures(set, facts);
   const changes = [
-    nodesOf(resize.leaving).map((node) => removing(node, set, facts)),
+    nodesOf(resize.leaving).map((node) => scaledDown(node, sizeOf(set))),
     nodesOf(resize.returning).map(withoutRemoval),
     // A spare keeps its mark until its surplus is stored, or a crash would let a machine be chosen.
     resize.unnamedSurplus > facts.unnamedSurplus ? [] : members.flatMap(relabellingOf(set, facts)),
@@ -141,7 +140,7 @@ export function planAllocation(
   };
   const waiting = facts.protection ?? sizing ?? departing;
   const isDone = waiting === undefined && changes.length + removals.size + unsettledMs === 0;
-  if (isDone && allocationOf(set) === undefined) {
+  if (isDone && allocationOf(set) === undefined && spec.countedRemovals.length === 0) {
     return { kind: "destroy", reason: "users name the set's machines" };
   }
   const quietMs = nowMs - instantMs(current?.metadata.updated ?? current?.metadata.created);
@@ -163,7 +162,7 @@ export function planAllocation(
 }
 
 function specOf(set: SetResource, facts: AllocationFacts) {
-  const { members, current, misfits, supply, unsettledMs } = facts;
+  const { members, current, misfits, supply, unsettledMs, nowMs } = facts;
   const isFixed = allocationOf(set) !== undefined && sizeOf(set) !== Infinity;
   const fromClass = replacementsOf(members).filter(({ named }) => named === "");
   const gone = members.filter(({ membership }) => membership !== "staying").map(({ id }) => id);
@@ -177,6 +176,7 @@ function specOf(set: SetResource, facts: AllocationFacts) {
     isSettling: unsettledMs > 0,
     misfits: [...misfits],
     former: former.slice(-MAX_FORMER_MEMBERS),
+    countedRemovals: countRemovals(current?.spec.countedRemovals ?? [], nodesOf(members), nowMs),
   };
 }
 
@@ -246,7 +246,11 @@ function relabellingOf(set: SetResource, { members, unsettledMs, cancelable }: A
 function replacing(set: SetResource, facts: AllocationFacts): NodeChange[] {
   return replacementsOf(facts.members)
     .filter((each) => isReplaced(set, each, facts.members) && !isHeld(each.old, facts))
-    .map(({ old }) => ({ id: old.id, phase: "tearingDown" }));
+    .map(({ old: { id, node }, successor }) => {
+      const consent = facts.repaired?.has(id) ? "auto-repair" : successor && "replacement";
+      const { annotations } = withWipeRecord(node.metadata, consent);
+      return { id, phase: "tearingDown", annotations };
+    });
 }
 
 /** A new machine records whose place it takes, so that a cancellation makes no machine leave. */

@@ -135,19 +135,21 @@ Deno.test("planAllocation() records whose place a new machine takes", () => {
 });
 
 Deno.test("planAllocation() removes a replaced machine only when its successor can take over", () => {
+  const replaced = "a-,replace,wipe-consent=replacement";
   checkWrites([
-    [1, "a,replace b,replaces=a", "a-"],
+    [1, "a,replace b,replaces=a", replaced],
     [1, "a,replace b,replaces=a", "", PAUSE],
     [1, "a,replace b,replaces=a", "", LOCK],
     [1, "a#,replace b,replaces=a", ""],
     [1, "a,replace b~,replaces=a", ""],
     [1, "a?,replace b?,replaces=a", ""],
-    [PLANES, "a?,replace b+,replaces=a c", "a-"],
+    [PLANES, "a?,replace b+,replaces=a c", replaced],
     [PLANES, "a?,replace b+,replaces=a", ""],
-    [PLANES, "a+,replace b+,replaces=a", "a-"],
+    [PLANES, "a+,replace b+,replaces=a", replaced],
     [PLANES, "a,replace b+,replaces=a c", ""],
     [PLANES, "a?,replace b!,replaces=a c", ""],
-    [Infinity, "a?,replace c", "a-"],
+    [Infinity, "a?,replace c", "a-,replace"],
+    [Infinity, "a?,replace c", "a-,replace,wipe-consent=auto-repair", { repaired: new Set("a") }],
     [Infinity, "a,replace c", ""],
     [Infinity, "a?,replace=x c", "x,replaces=a"],
     [2, "a?,replace c", ""],

@@ -16,7 +16,7 @@ import { listedNames } from "../../../lib/base/words.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
-import { waitsForProtection } from "../../../resources/cluster/node_removal.ts";
+import { awaitsConsent } from "../../../resources/cluster/wipe_consent.ts";
 import { type Hold, isPause } from "../../../resources/maintenance/hold.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
@@ -27,6 +27,8 @@ import { isQuorum } from "../../safety/etcd/quorum.ts";
 /** The inputs of the decision, besides the machine set. */
 export interface DepartureFacts {
   readonly members: readonly SetMember[];
+  /** The cluster has deletion protection. */
+  readonly isProtected?: boolean;
   /** The cluster's etcd has been bootstrapped. */
   readonly hasEtcd: boolean;
   /** The machine that got a bootstrap call whose result is not known yet. */
@@ -58,7 +60,7 @@ export function planDepartures(
   const removed = inLeavingOrder(
     set,
     members.filter(({ membership, node }) =>
-      membership === "removed" && !waitsForProtection(node.metadata)
+      membership === "removed" && !awaitsConsent(node.metadata, facts.isProtected)
     ),
   );
   // A client that deletes a cluster resource by resource, as Terraform does, names every machine.

@@ -59,10 +59,9 @@ import { HEALTH_SOURCES, type HealthPorts, inspect } from "../../rollout/gate/ga
 import { withHealth } from "./member_health.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { wasConfigured } from "../../config/install/installation_plan.ts";
-import {
-  isRemovalCancelable,
-  waitsForProtection,
-} from "../../../resources/cluster/node_removal.ts";
+import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts";
+import { awaitsConsent } from "../../../resources/cluster/wipe_consent.ts";
+import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
@@ -93,7 +92,7 @@ const INPUTS = {
   removals: lookup(ClusterMachineConfigStatus, NodeForceDestroyRequest),
   endpoint: ENDPOINT_REMOVAL_SOURCES,
   acceptance: ACCEPTANCE,
-  policy: lookup(RiskPolicy),
+  policy: lookup(RiskPolicy, ClusterRepairStatus),
   health: HEALTH_SOURCES,
   observed: OBSERVED_SOURCES,
   current: one(MachineSetAllocation),
@@ -165,7 +164,11 @@ async function gatherAllocationFacts(
   );
   const lock = findAllocationHold(set, inputs.holds);
   const demand = await findDemand(set, reader);
-  const waiting = nodesOf(members).filter(waitsForProtection);
+  const isProtected = protectsMachines(
+    (await reader.find(Cluster, inputs.acceptance.cluster))?.metadata,
+    await reader.find(RiskPolicy, RISK_POLICY_ID),
+  );
+  const waiting = nodesOf(members).filter((node) => awaitsConsent(node, isProtected));
   // A machine that may still stay keeps its place.
   const kept = waiting.filter(({ annotations }) => !(ANNOTATION_SCALED_DOWN in annotations));
   const count = lock === undefined ? countMissing(set, members) - kept.length : 0;
@@ -190,9 +193,10 @@ async function gatherAllocationFacts(
     unnamedSurplus: current?.spec.unnamedSurplus ?? 0,
     cancelable: port.listCancelable(nodesOf(members)),
     lock,
-    isProtected: protectsMachines(
-      (await reader.find(Cluster, inputs.acceptance.cluster))?.metadata,
-      await reader.find(RiskPolicy, RISK_POLICY_ID),
+    isProtected,
+    repaired: new Set(
+      (await reader.find(ClusterRepairStatus, inputs.acceptance.cluster))?.spec.cases
+        .flatMap(({ machine, step }) => step === "replacing" ? machine : []),
     ),
     protection: waiting.length > 0 ? await readProtection(inputs, reader) : undefined,
     supply,

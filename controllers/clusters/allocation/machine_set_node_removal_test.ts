@@ -2,6 +2,7 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import type { Harness } from "../../../lib/cosi/testing.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   ClusterMachine,
@@ -21,7 +22,7 @@ import {
   ANNOTATION_MAY_LEAVE,
   ANNOTATION_REPLACE,
   ANNOTATION_SCALED_DOWN,
-  ANNOTATION_UNPLANNED_REMOVAL,
+  ANNOTATION_WIPE_CONSENT,
   LABEL_CONNECTED,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
@@ -116,18 +117,21 @@ Deno.test("a machine that deletion protection holds is neither drained nor repla
   await harness.create(MachineSet, "w", sized(1), { labels: WORKERS });
   await run(harness);
   await bringUp(harness, "m1");
-  const mark = (stage: string) =>
+  await harness.create(Cluster, "c", {}, {
+    annotations: { [SETTINGS.deletionProtection.key]: "true" },
+  });
+  const mark = (annotations: Record<string, string>) =>
     harness.update(MachineSetNode, "m1", {}, {
       finalizers: ["test"],
       phase: "tearingDown",
-      annotations: { [ANNOTATION_UNPLANNED_REMOVAL]: stage },
+      annotations,
     });
-  for (const stage of ["pending", "held"]) {
-    await mark(stage);
-    deepStrictEqual(await annotationsOf(harness, "m1"), [ANNOTATION_UNPLANNED_REMOVAL]);
+  for (const annotations of [{}, { [ANNOTATION_WIPE_CONSENT]: "held" }]) {
+    await mark(annotations);
+    deepStrictEqual(await annotationsOf(harness, "m1"), Object.keys(annotations));
     deepStrictEqual(await idsOf(harness), []);
   }
-  await mark("allowed");
+  await mark({ [ANNOTATION_WIPE_CONSENT]: "scale-down" });
   ok((await annotationsOf(harness, "m1")).includes(ANNOTATION_MAY_DRAIN));
   deepStrictEqual(await idsOf(harness), ["m2"]);
 });

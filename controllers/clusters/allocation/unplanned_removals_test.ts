@@ -7,35 +7,32 @@ import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
   ANNOTATION_SCALED_DOWN,
-  ANNOTATION_UNPLANNED_REMOVAL,
+  ANNOTATION_WIPE_CONSENT,
   LABEL_FROM_CLASS,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
+import { lacksConsent } from "../../../resources/cluster/wipe_consent.ts";
 import { findHeldRemovals } from "../../safety/risk/unplanned_removals.ts";
 import { riskIdOf } from "../../safety/risk_decision.ts";
 import { fakeSet } from "./testing.ts";
 import { planUnplannedRemovals, type RemovalFacts } from "./unplanned_removals.ts";
 
 const NOW_MS = 100_000_000;
-const STAGES: Readonly<Record<string, string>> = {
-  p: "pending",
-  a: "allowed",
-  h: "held",
-  z: "pending",
-};
+const RECORDS: Readonly<Record<string, string>> = { a: "scale-down", h: "held", x: "plan" };
+const LETTERS: Readonly<Record<string, string>> = { "scale-down": "a", held: "h" };
 
 /**
  * One letter for each node: `s` stays, `n` is new from a class, `x` has a plan, `z` leaves for a
- * size, and the stages.
+ * size, `p` is pending, `a` is allowed as a scale-down, and `h` is held.
  */
 function nodesOf(set: string, letters: string): Metadata[] {
   return [...letters].map((letter, at) => {
-    const stage = STAGES[letter];
+    const stage = RECORDS[letter];
     const { metadata } = fakeResource(MachineSetNode, `${set}-${at}`, {}, {
       phase: "sn".includes(letter) ? "running" : "tearingDown",
       labels: { [LABEL_MACHINE_SET]: set, ..."nz".includes(letter) && { [LABEL_FROM_CLASS]: "" } },
       annotations: {
-        ...stage && { [ANNOTATION_UNPLANNED_REMOVAL]: stage },
+        ...stage && { [ANNOTATION_WIPE_CONSENT]: stage },
         ...letter === "z" && { [ANNOTATION_SCALED_DOWN]: "0" },
       },
     });
@@ -44,20 +41,31 @@ function nodesOf(set: string, letters: string): Metadata[] {
   });
 }
 
-/** The letters of the next stages; `-` for a removal that goes on like a planned one. */
+/** The letters of the next records; `-` for a removal that goes on like a planned one. */
 function decide(planes: string, workers: string, facts: Partial<RemovalFacts> = {}): string {
+  const { nowMs = NOW_MS, isProtected = true } = facts;
   const updated = timestampFromMs(NOW_MS - 62_000);
-  const { stages } = planUnplannedRemovals({
+  const nodes = { planes: nodesOf("planes", planes), workers: nodesOf("workers", workers) };
+  const removals = Object.values(nodes).flat().filter(lacksConsent);
+  const { records } = planUnplannedRemovals({
     cluster: "c",
-    isProtected: true,
-    sets: ["planes", "workers"].map((id) => ({ ...fakeSet(undefined, id).metadata, updated })),
-    nodes: [...nodesOf("planes", planes), ...nodesOf("workers", workers)],
-    exempt: new Set(),
+    isProtected,
+    sets: Object.entries(nodes).map(([id, all]) => ({
+      set: { ...fakeSet(undefined, id).metadata, updated },
+      members: all.filter(({ phase }) => phase === "running"),
+      cutOff: [],
+      counted: [],
+      nowMs,
+    })),
+    removals,
+    settled: new Map(),
+    cancelable: new Set(removals.map(({ id }) => id)),
     approved: [],
-    nowMs: NOW_MS,
+    nowMs,
     ...facts,
   });
-  return [...stages.values()].map((stage) => stage?.[0] ?? "-").join("");
+  return [...records.values()]
+    .map((record) => record ? LETTERS[record] ?? "-" : isProtected ? "p" : "-").join("");
 }
 
 Deno.test("only removals that take a set, half of the control planes or ten machines are held", () => {
@@ -112,6 +120,11 @@ Deno.test("an approval covers exactly the machines that were held", () => {
 });
 
 Deno.test("a release and the end of the protection end a hold", () => {
-  strictEqual(decide("sss", "hh", { exempt: new Set(["workers-0"]) }), "-h");
+  strictEqual(decide("sss", "hh", { settled: new Map([["workers-0", "release"]]) }), "-h");
   strictEqual(decide("sss", "hp", { isProtected: false }), "--");
+});
+
+Deno.test("a removal that a deleted machine request causes is judged at once", () => {
+  const facts = { nowMs: NOW_MS - 60_000, cancelable: new Set<string>() };
+  deepStrictEqual([decide("sss", "ps", facts), decide("sss", "pp", facts)], ["a", "hh"]);
 });

@@ -77,6 +77,7 @@ export async function applyReview(
 ): Promise<string | undefined> {
   const { plan, failure } = await changes.apply(allowed.map(changeMessageOf), actor, {
     fingerprint,
+    consent: "git-source",
   });
   const problem = plan?.preview?.problems[0] ?? failure;
   if (problem !== undefined) checkCurrent(state, allowed);

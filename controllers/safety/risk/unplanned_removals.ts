@@ -7,7 +7,7 @@ import { derived, many } from "../../../lib/cosi/inputs.ts";
 import { instantMs, type Metadata } from "../../../lib/cosi/resource.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
-import { unplannedStageOf } from "../../../resources/cluster/node_removal.ts";
+import { lacksConsent, verdictOf } from "../../../resources/cluster/wipe_consent.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import type { LocatedRisk, Risk } from "../risk_decision.ts";
@@ -23,7 +23,7 @@ function machinesOf({ length }: readonly Metadata[]): string {
 
 /** The one risk of all held removals among the MachineSetNodes of a cluster; none without any. */
 export function findHeldRemovals(nodes: readonly Metadata[]): LocatedRisk[] {
-  const held = nodes.filter((node) => unplannedStageOf(node) === "held");
+  const held = nodes.filter((node) => lacksConsent(node) && verdictOf(node) === "held");
   const [first] = held;
   if (first === undefined) return [];
   const machines = held.map(({ id }) => id);

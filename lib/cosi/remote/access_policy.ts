@@ -10,7 +10,7 @@
 import type { Caller } from "../../rpc/grpc/caller.ts";
 import type { Change, Kind, Metadata, Ref } from "../resource.ts";
 import type { StateCore } from "../state/core.ts";
-import type { ResourceDraft, Selection, WriteOptions } from "../state/state.ts";
+import type { ResourceDraft, Selection } from "../state/state.ts";
 import type { RawResource } from "../state/raw_resource.ts";
 
 /** The operation that a client requests. */
@@ -33,8 +33,6 @@ export interface AccessPolicy {
   ): Promise<void> | undefined;
   /** Returns the draft to store for an accepted write. By default, the draft that was sent. */
   complete?(draft: ResourceDraft, caller: Caller): ResourceDraft;
-  /** Starts an accepted deletion in place of `State.teardown`. Usually does not. */
-  teardown?(ref: Ref, caller: Caller, options: WriteOptions): Promise<boolean> | undefined;
   /** Asynchronous work that must finish before a type is read. Usually none. */
   settle?(type: string, id?: string): Promise<void> | undefined;
   /** Brings the selected resources into the state, for a kind that is only kept on request. */

@@ -235,13 +235,9 @@ class Handlers {
     const ref = this.#readRef(request);
     this.#policy?.check("teardown", ref, context);
     const record = this.#policy?.record?.("teardown", ref, context);
-    const isReady = await (this.#removalOf?.(ref)?.begin() ?? this.#tearDown(ref, context));
+    const isReady = await (this.#removalOf?.(ref)?.begin() ?? this.#state.teardown(ref, ref));
     record?.();
     return isReady ? READY_REPLY : EMPTY;
-  }
-
-  #tearDown(ref: RefRequest, context: CallContext): Promise<boolean> {
-    return this.#policy?.teardown?.(ref, context, ref) ?? this.#state.teardown(ref, ref);
   }
 
   teardownAndDestroy(request: Uint8Array, context: CallContext): Promise<Uint8Array> {
@@ -249,7 +245,7 @@ class Handlers {
     this.#policy?.check("teardown", ref, context);
     this.#policy?.check("destroy", ref, context);
     const removal: Removal = this.#removalOf?.(ref) ?? {
-      begin: () => this.#tearDown(ref, context),
+      begin: () => this.#state.teardown(ref, ref),
       finish: (signal) => this.#state.teardownAndDestroy(ref, { owner: ref.owner, signal }),
     };
     return this.#remove(ref, context, removal);
@@ -261,7 +257,7 @@ class Handlers {
   async #remove(ref: Ref, context: CallContext, removal: Removal): Promise<Uint8Array> {
     const begun = this.#policy?.record?.("teardown", ref, context);
     const finished = this.#policy?.record?.("destroy", ref, context);
-    const isSplit = begun !== undefined || this.#policy?.teardown !== undefined;
+    const isSplit = begun !== undefined;
     if (isSplit) await removal.begin().then(begun);
     await removal.finish(context.signal).catch((error) => {
       if (!isSplit || codeOf(error) !== "notFound") throw error;

@@ -13,7 +13,7 @@
 import { CodedError } from "../../base/errors.ts";
 
 /** The format that this release writes, starting with its first commit. */
-export const FORMAT = 9;
+export const FORMAT = 10;
 
 /** The format of a state in etcd while it is being imported. Every release refuses it. */
 export const IMPORTING = 255;

@@ -5,6 +5,7 @@
 import type { Ref } from "../../../lib/cosi/resource.ts";
 import type { Change, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import type { Risk } from "../../../proto/gen/batuta/risk_pb.ts";
+import type { WipeConsent } from "../../../resources/cluster/wipe_consent.ts";
 
 /** The changes of an operation, and what their plan cannot know. */
 export interface Expansion {
@@ -17,6 +18,8 @@ export interface Expansion {
   }[];
   /** Valid changes are written whatever their predicted effects are. */
   readonly isForced?: boolean;
+  /** What allows the wipes of the changes without a plan. */
+  readonly consent?: WipeConsent;
   /** Chooses the risks that the request itself acknowledges. */
   readonly accepts?: (risks: readonly Risk[]) => Risk[];
   /** Runs once the changes are known to be valid and allowed. Throws to refuse them. */

@@ -261,7 +261,10 @@ export async function wipeMember(
   const draft = draftOf(MachineSetNode, node.metadata, node);
   // No request to wipe disks may be stored for a removal that is refused, or be left from an earlier one.
   await writeFor({ ...operation, dryRun: true }, "teardown", draft);
-  if (dataDisks.length === 0) await withdrawDataWipe(operation);
+  if (dataDisks.length === 0) {
+    operation.checkReviewed?.([]);
+    await withdrawDataWipe(operation);
+  }
   const ofDisks = dataDisks.length === 0 ? [] : await requestDataWipe(operation, dataDisks);
   await writeFor(operation, "teardown", draft);
   return [

@@ -25,6 +25,7 @@ import {
   type Operation as GuardedOperation,
 } from "../../../controllers/safety/guards/guards.ts";
 import type { Configs } from "../../view/preview/configs.ts";
+import { tearDownWithConsent } from "../../changes/wipe_consent.ts";
 import { createHash } from "node:crypto";
 import {
   commandOfButton,
@@ -64,6 +65,8 @@ export interface Operation extends Omit<OperationParts, keyof MachineAccess> {
   readonly namesButtons?: boolean | undefined;
   /** Takes the IDs of the disks to erase, before any change. Throws unless the plan named those. */
   readonly checkReviewed?: (disks: readonly string[]) => void;
+  /** The request has the fingerprint of a plan, which `checkReviewed` compares. */
+  readonly isReviewed?: boolean;
 }
 
 /** Runs an operation that erases disks. `reviewed` is the fingerprint of its dry run, or empty. */
@@ -74,11 +77,12 @@ export async function withFingerprint(
 ): Promise<{ effects: string[]; fingerprint: string }> {
   let fingerprint = "";
   const checkReviewed = (disks: readonly string[]): void => {
-    fingerprint = createHash("sha256").update(JSON.stringify(disks.toSorted())).digest("hex");
+    const erased = JSON.stringify([operation.id, ...disks.toSorted()]);
+    fingerprint = createHash("sha256").update(erased).digest("hex");
     if (reviewed === "" || reviewed === fingerprint) return;
     throw refusal(operation, "the disks to erase have changed since the plan; review a new plan");
   };
-  const effects = await work({ ...operation, checkReviewed });
+  const effects = await work({ ...operation, checkReviewed, isReviewed: reviewed !== "" });
   return { effects, fingerprint };
 }
 
@@ -116,7 +120,7 @@ export function clearMachine<O extends GuardedOperation>(
 
 /** Writes a resource with the caller's permissions, with the usual validation and audit record. */
 export async function writeFor(
-  { state, policy, call, dryRun }: Operation,
+  { state, policy, call, dryRun, isReviewed }: Operation,
   verb: "create" | "update" | "teardown",
   draft: ResourceDraft,
 ): Promise<void> {
@@ -127,7 +131,7 @@ export async function writeFor(
   const isKept = cancelsRemoval(state.peek(draft.metadata)?.metadata, draft.metadata);
   if (verb === "create") await state.create(draft);
   else if (verb === "update") await state.update(draft, isKept ? {} : { expectedPhase: "running" });
-  else await state.teardown(draft.metadata);
+  else await tearDownWithConsent(state, draft.metadata, isReviewed ? "plan" : undefined);
   record?.();
 }
 

@@ -114,8 +114,9 @@ async function expand(
   return {
     changes,
     precondition: keepsControlPlane(state, facts, changes),
-    // Nobody reads the autoscaler's plan. The controllers still hold a machine that has a risk.
-    isForced: operation.value.autoscaleBy !== undefined,
+    // Nobody reads the autoscaler's plan: the limits of the set are the consent. The controllers
+    // still hold a machine that has a risk.
+    ...operation.value.autoscaleBy !== undefined && { isForced: true, consent: "autoscaler" },
   };
 }
 
@@ -126,7 +127,7 @@ function isValid({ resources }: ChangePlan): boolean {
 async function runOnce(
   { changeSets }: RunOptions,
   { dryRun, fingerprint, acceptRisks, operation }: RunRequest,
-  { changes: own, notes = [], isForced = false, accepts, check, precondition }: Expansion,
+  { changes: own, notes = [], isForced = false, accepts, check, precondition, consent }: Expansion,
   requester: Requester,
 ): Promise<ApplyChangesReply> {
   const withAcknowledgements = (
@@ -146,12 +147,10 @@ async function runOnce(
     if (dryRun) plan = await changeSets.plan(changes, requester);
   }
   if (isForced && plan?.preview !== undefined && isValid(plan)) plan.preview.problems = [];
-  // The autoscaler needs no plan: the limits of the set are the consent.
-  const isUnplanned = fingerprint === "" && !isForced;
   const reply = dryRun ? create(ApplyChangesReplySchema, { plan }) : await changeSets.apply(
     changes,
-    { ...requester, isUnplanned, ...precondition && { precondition } },
-    { force: isForced, fingerprint: isForced ? reviewed : fingerprint },
+    { ...requester, ...precondition && { precondition } },
+    { force: isForced, fingerprint: isForced ? reviewed : fingerprint, consent },
   );
   const ref = reply.plan?.resources[0]?.ref;
   reply.plan?.preview?.actions.push(

@@ -28,8 +28,6 @@ export interface Requester {
   readonly isDryRun?: boolean;
   /** The client will let the rollouts of the changes pass the maintenance windows. */
   readonly isUrgent?: boolean;
-  /** The client has sent the changes without the fingerprint of a plan. */
-  readonly isUnplanned?: boolean;
 }
 
 /** A decoded change. */

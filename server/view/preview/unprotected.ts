@@ -8,10 +8,10 @@ import { refOf } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { isProtected } from "../../../resources/cluster/deletion_protection.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
-import { waitsForProtection } from "../../../resources/cluster/node_removal.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { isProtected, protectsMachines } from "../../../resources/cluster/deletion_protection.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { awaitsConsent } from "../../../resources/cluster/wipe_consent.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import {
   clusterOfRisk,
   RISK_POLICY_ID,
@@ -22,7 +22,7 @@ import { changesToTypes, counted, type Effect, type PreviewContext } from "./con
 
 /** The machines whose removal only the protection has held. */
 export function predictUnprotectedRemovals(context: PreviewContext): Effect[] {
-  const { after } = context;
+  const { before, after } = context;
   const policy = peekResource(after, RiskPolicy, RISK_POLICY_ID);
   const approved = changesToTypes(context, RiskAcknowledgement)
     .flatMap(({ ref, draft }) => draft ? ref.id : []);
@@ -33,8 +33,13 @@ export function predictUnprotectedRemovals(context: PreviewContext): Effect[] {
   return [...names].flatMap((name) => {
     const cluster = peekResource(after, Cluster, name)?.metadata;
     if (cluster === undefined) return [];
+    const wasProtected = protectsMachines(peekResource(before, Cluster, name)?.metadata, policy);
     const nodes = listResources(after, MachineSetNode, { [LABEL_CLUSTER]: name })
-      .map(({ metadata }) => metadata).filter(waitsForProtection);
+      .map(({ metadata }) => metadata).filter((node) =>
+        awaitsConsent(node, wasProtected) &&
+        peekResource(after, MachineSet, node.labels[LABEL_MACHINE_SET] ?? "")?.metadata.phase ===
+          "running"
+      );
     const machines = isProtected(cluster, policy)
       ? findHeldRemovals(nodes).filter(({ risk }) => approved.includes(riskIdOf(name, risk)))
         .flatMap(({ machines }) => machines)

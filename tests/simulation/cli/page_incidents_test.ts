@@ -9,7 +9,6 @@ import type { Operation } from "../../../proto/gen/batuta/progress_pb.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
-import { tearDownUnplanned } from "../../../server/changes/unplanned_removals.ts";
 import { acknowledgement } from "../../../ui/app/cluster/risk_proposal.ts";
 import { pauseProposal } from "../../../ui/app/cluster/verb_proposals.ts";
 import { planSkips } from "../../../ui/core/operations/skip_plan.ts";
@@ -257,8 +256,7 @@ scenario(
   async (fixture) => {
     const [kept, wiped] = [fixture.machine("worker-1"), fixture.machine("worker-2")];
     for (const { id } of [kept, wiped]) {
-      await tearDownUnplanned(
-        fixture.world.state,
+      await fixture.world.state.teardown(
         refOf(MachineSetNode, id),
       );
     }

@@ -12,6 +12,7 @@ import {
   MachineSetNode,
   NodeForceDestroyRequest,
 } from "../../../resources/cluster/machine_set.ts";
+import { tearDownWithConsent } from "../../../server/changes/wipe_consent.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import type { Machine } from "../world/machine.ts";
@@ -34,7 +35,7 @@ for (const what of ["node", "machine set"]) {
     await world.clock.tick(MINUTE_MS);
     const set = world.get(MachineSetNode, worker.id).metadata.labels[LABEL_MACHINE_SET] ?? "";
     if (what !== "node") await world.state.teardown(refOf(MachineSet, set));
-    await world.state.teardown(refOf(MachineSetNode, worker.id));
+    await tearDownWithConsent(world.state, refOf(MachineSetNode, worker.id), "plan");
     await site.keeps("it is not wiped", () => worker.config !== undefined, 2 * MINUTE_MS);
     ok(site.waitCodes.includes("DrainBlockedByPDB"));
     deepStrictEqual(site.list(NodeForceDestroyRequest), []);

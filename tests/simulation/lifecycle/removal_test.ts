@@ -10,6 +10,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { MachineSetNode, NodeForceDestroyRequest } from "../../../resources/cluster/machine_set.ts";
+import { tearDownWithConsent } from "../../../server/changes/wipe_consent.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
@@ -32,7 +33,7 @@ function forbidWipes({ site }: Fixture): Promise<void> {
 async function removeNode(fixture: Fixture, { id }: Machine): Promise<void> {
   fixture.losses.erasable.add(id);
   await fixture.ctl("cluster set one --deletion-protection off");
-  await fixture.world.state.teardown(refOf(MachineSetNode, id));
+  await tearDownWithConsent(fixture.world.state, refOf(MachineSetNode, id), "plan");
 }
 
 function untilGone({ site }: Fixture, { id }: Machine): Promise<void> {

@@ -7,6 +7,7 @@ import type { Tree } from "../../../adapters/kubernetes/objects.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { tearDownWithConsent } from "../../../server/changes/wipe_consent.ts";
 import { LABEL_MACHINE_SET, LABEL_WORKER_ROLE } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import {
@@ -59,7 +60,7 @@ fullTest(
     await fixture.wait(2);
     await fixture.ctl("cluster set one --deletion-protection off");
     fixture.losses.erasable.add(leaving.id);
-    await world.state.teardown(refOf(MachineSetNode, leaving.id));
+    await tearDownWithConsent(world.state, refOf(MachineSetNode, leaving.id), "plan");
     await fixture.wait(1);
     match(world.get(MachineDisruption, leaving.id).spec.reason, /budget is used up/);
     const repair = { after: "1s", replaceAfter: "1h", rebootOnly: true };

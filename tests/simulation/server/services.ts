@@ -74,7 +74,7 @@ export function createCliServices(parts: ServiceParts): Service[] {
   const events = new EventPages(state, clock, RETENTION_MS);
   return [
     createStateService(state, {
-      policy: withDeletionProtection(policy, state),
+      policy: withDeletionProtection(policy, state, clock),
       yamlSpecOf,
       removalOf: createRemovals(state),
     }),

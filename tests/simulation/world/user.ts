@@ -29,6 +29,7 @@ import {
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import { requestedDowngradeId } from "../../../controllers/safety/risk/downgrade.ts";
+import { tearDownWithConsent } from "../../../server/changes/wipe_consent.ts";
 import { applyPlan, type Client, planWork } from "../server/client.ts";
 import type { Machine } from "./machine.ts";
 import { CLUSTER, labelsOf, setOf, type World } from "./world.ts";
@@ -57,7 +58,10 @@ export class RolloutUser {
     const { state } = this.#world;
     if (peekResource(state, type, id) === undefined) return;
     this.#world.command("delete", id);
-    if (await state.teardown(refOf(type, id))) await removeResource(state, type, id);
+    // Deletion protection has its own tests.
+    if (await tearDownWithConsent(state, refOf(type, id), "plan")) {
+      await removeResource(state, type, id);
+    }
   }
 
   /** Changes some fields and annotations, and keeps the others. */

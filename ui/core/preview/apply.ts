@@ -10,7 +10,9 @@ import { contentOf, fingerprint as fingerprintOf, toWire } from "./documents.ts"
 import { changesOf, type PreviewResult, wipedBy } from "./preview_result.ts";
 import { isWrite, type Markup, type Step, update, type Write } from "./steps.ts";
 import { ChangeSetService } from "../../../proto/gen/batuta/change_set_pb.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
 import { errorCodeOfStatus } from "../../../lib/rpc/grpc/status.ts";
 
@@ -81,16 +83,39 @@ function isResize({ type, before, after }: Write): boolean {
   return fingerprintOf([now]) !== fingerprintOf([next]);
 }
 
-/** After a plain write of a size, the server would choose the leaving machines again. */
-async function resize(api: Api, step: Write, shown: ReadonlySet<string>): Promise<void> {
+/** Whether a write deletes a member or a machine set, which deletion protection judges. */
+function isRemoval({ type, id, after }: Write, wiped: ReadonlySet<string>): boolean {
+  if (after !== undefined) return false;
+  if (type.type === MachineSet.type) return wiped.size > 0;
+  return wiped.has(id) && [MachineSetNode, Link, Machine].some((each) => each.type === type.type);
+}
+
+/**
+ * Writes with the fingerprint of a plan, which is the consent to its wipes. After a plain write of a
+ * size, the server would also choose the leaving machines again.
+ */
+async function writePlanned(
+  api: Api,
+  step: Write,
+  shown: ReadonlySet<string>,
+  attempt = 1,
+): Promise<void> {
   const [client, changes] = [api.client(ChangeSetService), changesOf([step])];
   const { preview, fingerprint } = await client.plan({ changes });
   if (!wipedBy(preview?.actions ?? []).isSubsetOf(shown)) {
     throw new CodedError("conflict", "The change would wipe other machines than its preview named");
   }
-  const { plan, failure } = await client.apply({ changes, fingerprint, force: shown.size === 0 });
+  const isDeletion = step.after === undefined;
+  const force = isDeletion || shown.size === 0;
+  const { plan, failure } = await client.apply({ changes, fingerprint, force });
   const problem = plan?.preview?.problems[0] ?? failure;
-  if (problem !== undefined) throw new CodedError(errorCodeOfStatus(problem.code), problem.text);
+  if (problem === undefined) return;
+  const code = errorCodeOfStatus(problem.code);
+  // Concurrent deletions change which machines a class takes next.
+  if (!isDeletion || code !== "aborted" || attempt === MAX_ATTEMPTS) {
+    throw new CodedError(code, problem.text);
+  }
+  await writePlanned(api, step, shown, attempt + 1);
 }
 
 /** Applies a previewed plan. Stops on abort, and on a failure unless the steps are independent. */
@@ -103,7 +128,7 @@ export async function applyPreviewedPlan(
   const outcomes = plan.steps.map((step): Outcome => ({ step, status: "untried" }));
   const wiped = wipedBy(actions);
   const send = (step: Write): Promise<void> =>
-    isResize(step) ? resize(api, step, wiped) : write(api, step);
+    isResize(step) || isRemoval(step, wiped) ? writePlanned(api, step, wiped) : write(api, step);
   let [tried, hasFailed] = [0, false];
   await forEachConcurrently(plan.steps, async (step, at) => {
     if (hasFailed || signal.aborted) return;
