@@ -15,7 +15,7 @@ function recoveryCommand(name: string, description: string) {
       "comma-separated control planes to leave out of the etcd restore or recovery; they must be powered off",
       collect,
     )
-    .option("--restart", "start again if the same restore is running, instead of following it")
+    .option("--restart", "start again if the same restore is running or has finished")
     .option("--confirm <cluster>", "skip the confirmation prompt by repeating the cluster name")
     .addOption(yesOption());
 }

@@ -97,8 +97,8 @@ function runsWithoutReachable(seen: readonly SurveyedMachine[]): boolean {
 
 function findProblems(
   { metadata }: Resource<typeof Cluster>,
-  { snapshot, source, without }: EtcdRecoverySpec,
-  { seen, isBootstrapped, storeError }: RequestFacts,
+  { snapshot, source, without, restart }: EtcdRecoverySpec,
+  { seen, isBootstrapped, storeError, run }: RequestFacts,
   holders: readonly SurveyedMachine[],
 ): string[] {
   const away = seen.filter(({ state }) => state === "away");
@@ -128,6 +128,11 @@ function findProblems(
     `etcd still runs on ${
       idsOf(away)
     }, and wiped machines would join it again: power those control planes off`,
+    // The client may have missed the end of its restore, or the data may be damaged again.
+    run?.phase === Phase.DONE && snapshot !== "" && snapshot === run.snapshot && hasQuorum &&
+    !restart &&
+    `the restore from ${snapshot} has finished, and etcd runs; to restore it once more, and lose ` +
+      "what was written since, add --restart",
     snapshot === "" && hasQuorum &&
     "etcd has its quorum and needs no recovery: replace a broken machine, or restore a backup",
     (snapshot === "" || source !== "") && holders.length === 0 &&

@@ -148,3 +148,16 @@ Deno.test("answerRequest() starts nothing for a request that the running restore
   ];
   deepStrictEqual(others.filter(Boolean), []);
 });
+
+Deno.test("answerRequest() repeats a finished restore only on request, or if etcd is down", () => {
+  const run = fakeResource(EtcdRecoveryStatus, "one", { phase: Phase.DONE, snapshot: "s" }).spec;
+  const problemsOf = (planes: Planes, request: SpecInit<typeof EtcdRecovery>): string =>
+    ask(planes, request, { run }).answer.problems.join();
+  match(problemsOf([-5], { snapshot: "s" }), /has finished.*--restart/);
+  const accepted = [
+    problemsOf([-5], { snapshot: "s", restart: true }),
+    problemsOf([-5], { snapshot: "other" }),
+    problemsOf([5], { snapshot: "s" }),
+  ];
+  deepStrictEqual(accepted, ["", "", ""]);
+});

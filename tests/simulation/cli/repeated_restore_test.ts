@@ -51,6 +51,14 @@ Deno.test("a repeated restore follows the running one, also after a newer backup
   );
 });
 
+Deno.test("a restore whose client has missed its end is not repeated", async () => {
+  const [fixture, wipes] = await startIncident();
+  await using _ = fixture;
+  await interruptIn(fixture, Phase.DONE);
+  match(await fixture.refused(RESTORE), /has finished.*--restart/);
+  deepStrictEqual([fixture.world.etcd.content, wipes], [CONTENT.good, ["cp-1"]]);
+});
+
 Deno.test("--restart starts a running restore again, from the same backup", async () => {
   const [fixture, wipes] = await startIncident(3);
   await using _ = fixture;
@@ -92,7 +100,7 @@ for (const [name, forget] of Object.entries(RECORDS)) {
       instantMs(spec.lastBackupTime)
     );
     deepStrictEqual(times, [good?.createdMs]);
-    await fixture.ctl(RESTORE);
+    await fixture.ctl(`${RESTORE} --restart`);
     strictEqual(fixture.world.etcd.content, CONTENT.good);
   });
 }

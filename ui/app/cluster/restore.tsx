@@ -88,9 +88,9 @@ export function RestoreDialog({ id, snapshot, backups, isRunning, onClose }: Res
             ]}
           />
         )}
-      {isRunning && (
+      {(isRunning || snapshot !== "") && (
         <Checkbox
-          label="Start again if the same restore is running"
+          label="Start again if the same restore is running or has finished"
           value={options.restart === true}
           onChange={(restart) => setOptions({ ...options, restart })}
         />
