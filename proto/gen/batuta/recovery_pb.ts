@@ -76,7 +76,7 @@ export type EtcdRecoverySpec = Message<"batuta.EtcdRecoverySpec"> & {
   isLatest: boolean;
 
   /**
-   * Start again if the same restore is running. Otherwise such a request changes nothing.
+   * Start again if the same restore is running or has finished. Otherwise such a request changes nothing.
    *
    * @generated from field: bool restart = 8;
    */
