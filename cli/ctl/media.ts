@@ -30,7 +30,10 @@ export function mediaCommand(): CommandUnknownOpts {
       new Option("--board <name>", 'single-board computer; see "batuta ctl get sbcconfigs"')
         .implies({ arch: "arm64", format: "raw.xz" }).conflicts(["platform", "secureBoot"]),
     )
-    .option("--token <name>", "join token to embed (default: the default token)")
+    .option(
+      "--token <name>",
+      "join token to embed (default: the default token if it has a limit, else one for 30 days)",
+    )
     .option("--extension <name...>", "system extensions to include, by full name")
     .option("--kernel-arg <argument...>", "extra kernel arguments")
     .option("--label <name=value...>", "labels for the machines that boot from this image")
@@ -44,16 +47,27 @@ async function runMedia(talosVersion: string, options: MediaOptions): Promise<vo
   const { createClient } = await import("../../lib/rpc/client.ts");
   const { ManagementService } = await import("../../proto/gen/omni/management_pb.ts");
   const { resolveToken } = await import("./join_token/join_token.ts");
+  const { chooseMediaToken } = await import("./join_token/media_token.ts");
+  const { sh } = await import("../../lib/base/shell.ts");
   const { requestImage } = await import("../../resources/media/image_request.ts");
   const { findResource } = await import("../../lib/cosi/typed.ts");
   const { OfferedTalosVersion } = await import("../../resources/talos/talos_version.ts");
   const { print } = await import("./output/print.ts");
   await withState(options, async (state, channel) => {
-    const token = options.token === undefined
-      ? ""
-      : (await resolveToken(state, options.token)).metadata.id;
     const management = createClient(ManagementService, channel);
+    const choose = () =>
+      chooseMediaToken(state, (spec) => management.createJoinToken(spec), Date.now());
+    // A concurrent command may have taken the name, and its token then serves both.
+    const chosen = options.token === undefined ? await choose().catch(choose) : undefined;
+    const token = chosen?.id ?? (await resolveToken(state, options.token ?? "")).metadata.id;
     const url = await requestImage(management, talosVersion, token, options);
+    if (chosen !== undefined && chosen.expiresMs < Infinity) {
+      const day = new Date(chosen.expiresMs).toISOString().slice(0, 10);
+      const renew = sh`batuta ctl jointoken renew ${chosen.name} --ttl 720h`;
+      console.error(
+        `batuta: machines can join from this image until ${day}; "${renew}" extends that`,
+      );
+    }
     const version = talosVersion.replace(/^v/, "");
     if (await findResource(state, OfferedTalosVersion, version) === undefined) {
       console.error(

@@ -55,6 +55,12 @@ Deno.test("after init and serve, the first Admin gets a boot image, and SIGHUP r
   );
   const url = await succeeds(batuta("ctl", "media", "1.13.9"));
   match(url, new RegExp(`${factory.url}/image/\\w{64}/v1.13.9/metal-amd64.iso`));
+  await within(
+    DEADLINE_MS,
+    "the image has a token that expires",
+    async () =>
+      /^media-\d{8} +\w+ +active +\d{4}-/m.test(await succeeds(batuta("ctl", "jointoken", "list"))),
+  );
   strictEqual((await server.stop()).code, 0);
 });
 
