@@ -78,3 +78,12 @@ export const DeletedDiskKey = defineResource({
   writer: "server/machine_services/kms/keys.ts",
   access: "hidden",
 });
+
+/** Marks a machine that has left its cluster by a release, and may not be wiped; the ID is its UUID. */
+export const ReleasedDisk = defineResource({
+  type: "ReleasedDisks.batuta.altlinux.org",
+  namespace: "default",
+  schema: DeletedDiskKeySpecSchema,
+  writer: "server/join/released_disks.ts",
+  access: "hidden",
+});

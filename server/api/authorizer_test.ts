@@ -43,6 +43,7 @@ const HIDDEN = [
   "NotificationAlerts.batuta.altlinux.org",
   "NotificationMessages.batuta.altlinux.org",
   "PreservedBackups.batuta.altlinux.org",
+  "ReleasedDisks.batuta.altlinux.org",
   "ResolvedNames.batuta.altlinux.org",
   "SecretRotations.omni.sidero.dev",
   "SignIns.batuta.altlinux.org",

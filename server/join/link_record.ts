@@ -30,6 +30,7 @@ import type { Admission } from "./admission.ts";
 import type { TokenVerdict } from "./token_verdict.ts";
 import { type IdentifiedRequest, identify } from "./identity.ts";
 import { boundLabels } from "./provided.ts";
+import { forgetRelease } from "./released_disks.ts";
 
 /** The inputs for writing a Link. */
 export interface LinkRecord {
@@ -94,6 +95,8 @@ export async function writeLink(
   } else await replaceResource(state, Link, link, content);
   // A readmission is valid for one admission, whichever rule admitted the machine.
   if (peekResource(state, MachineReadmission, request.machineId) !== undefined) {
+    // The machine unlocks its disks only after it has joined.
+    await forgetRelease(state, request.machineId);
     await removeResource(state, MachineReadmission, request.machineId);
   }
 }

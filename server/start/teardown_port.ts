@@ -6,6 +6,8 @@ import { codeOf } from "../../lib/base/errors.ts";
 import type { ClusterTeardownPort, TeardownPort } from "../../controllers/shared/teardown_port.ts";
 import { refOf } from "../../lib/cosi/resource.ts";
 import type { State } from "../../lib/cosi/state/state.ts";
+import { NodeForceDestroyRequest } from "../../resources/cluster/machine_set.ts";
+import { lockIfReleased } from "../join/released_disks.ts";
 import { Link } from "../../resources/link/link.ts";
 import { rememberIfDetached } from "../machine_services/netboot/detached.ts";
 import type { StateView } from "../../lib/cosi/typed.ts";
@@ -17,6 +19,9 @@ export function createTeardownPort(state: State): TeardownPort {
     tearDown: async (type, ids, { owner = "" }) => {
       if (type.type === Link.type) {
         await Promise.all(ids.map((id) => rememberIfDetached(state, id)));
+      }
+      if (type.type === NodeForceDestroyRequest.type) {
+        await Promise.all(ids.map((id) => lockIfReleased(state, id)));
       }
       await Promise.all(
         ids.map((id) => unlessGone(state.teardown(refOf(type, id), { owner }))),

@@ -8,7 +8,7 @@
 
 import { KMS_ENDPOINT } from "../../../lib/base/tunnel.ts";
 import type { StateCore } from "../../../lib/cosi/state/core.ts";
-import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   ClusterMachineConfig,
@@ -21,7 +21,7 @@ import { namesKms } from "../../join/registered_machine.ts";
 import { hasRootKey } from "./keys.ts";
 
 /** Whether the KMS seals, or is going to seal, a volume of the cluster. */
-export function usesKms(state: StateCore, cluster: string): boolean {
+export function usesKms(state: StateView, cluster: string): boolean {
   return hasFeature(state, cluster) || configsWithKms(state, cluster).length > 0;
 }
 
@@ -36,12 +36,12 @@ export function clustersNeedingKms(state: StateCore, volume: "STATE" | "anyVolum
   );
 }
 
-function hasFeature(state: StateCore, cluster: string): boolean {
+function hasFeature(state: StateView, cluster: string): boolean {
   return peekResource(state, Cluster, cluster)?.spec.features?.diskEncryption === true;
 }
 
 /** The applied configurations count too, because a generated one may be refused or still wait. */
-function configsWithKms(state: StateCore, cluster: string): string[] {
+function configsWithKms(state: StateView, cluster: string): string[] {
   const labels = { [LABEL_CLUSTER]: cluster };
   const generated = listResources(state, ClusterMachineConfig, labels)
     .filter(namesKms).map(({ spec }) => new TextDecoder().decode(spec.data));

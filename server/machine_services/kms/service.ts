@@ -6,6 +6,7 @@
  * The protocol has no credentials, so the service runs only inside the tunnel, where WireGuard
  * authenticates the caller's address. A machine can unseal only the keys that were sealed for its
  * own ID, which new hardware does not change. It need not be a cluster member: the state may be older than its membership.
+ * Only a release ends that (`server/join/released_disks.ts`).
  *
  * @module
  */
@@ -43,6 +44,7 @@ import { machineAt } from "../../join/machine_at.ts";
 import { hasReadmission } from "../../join/registered_machine.ts";
 import { isRevoked } from "../../join/revocations.ts";
 import { deletedClusterOf, findClusterKey, keyIdOf } from "./keys.ts";
+import { forgetRelease, releasedFrom } from "../../join/released_disks.ts";
 
 export interface KmsOptions {
   readonly state: StateCore;
@@ -96,6 +98,7 @@ export function createKmsService(options: KmsOptions): Service {
     // A quarantined caller may be an impostor, and must not change the real machine's status.
     if (!machine.isQuarantined) await showOutcome(state, machine.id, outcome);
     if ("refusal" in outcome) throw refuse("permissionDenied", outcome.refusal);
+    if (!machine.isQuarantined) await forgetRelease(state, machine.id).catch(ignoreCoded);
     const access = { full_method_name: path, key_id: outcome.keyId };
     const details = { management_access: access };
     audit(remoteAddress, { ...about, type: "management_access", details });
@@ -119,7 +122,7 @@ function identify(
 }
 
 function findRefusal(
-  { id, isQuarantined }: CallingMachine,
+  { id, isQuarantined, cluster }: CallingMachine,
   { nodeUuid }: Request,
   { state, clock }: KmsOptions,
 ): string | undefined {
@@ -131,6 +134,11 @@ function findRefusal(
   // A locked machine has no Talos API, so the quarantine can identify it only after it is unlocked.
   if (isQuarantined && !hasReadmission(state, id, clock.nowMs())) {
     return `the machine has not proved its identity; run "${sh`batuta ctl machine readmit ${id}`}"`;
+  }
+  const former = cluster === undefined ? releasedFrom(state, id) : undefined;
+  if (former !== undefined && !hasReadmission(state, id, clock.nowMs())) {
+    return `the machine was released from cluster "${former}"; erase its disk, or let it start with ` +
+      `that cluster's configuration: run "${sh`batuta ctl machine readmit ${id} --boot-from-disk`}"`;
   }
   const named = parseMachineId(nodeUuid);
   const isOwn = named === id || link !== undefined && named === hardwareUuidOf(link.metadata);
@@ -168,7 +176,7 @@ const unsealKey: Operation = ({ id }, sealed, { state, recoveryKeys }) => {
   return { refusal: `${cause}; add the recovery key to kms.recoveryKeyFiles` };
 };
 
-/** Publishes a refusal, or removes the last one. A failed write must not keep a disk locked. */
+/** Publishes a refusal, or removes the last one. */
 async function showOutcome(state: StateCore, id: string, outcome: Outcome): Promise<void> {
   const bootOf = (machine: string) => peekResource(state, Link, machine)?.spec.nodePublicKey ?? "";
   try {
@@ -183,6 +191,11 @@ async function showOutcome(state: StateCore, id: string, outcome: Outcome): Prom
     const spec = { reason: outcome.refusal, boot: bootOf(id) };
     await putResource(state, KMSRefusal, { id, spec });
   } catch (error) {
-    if (codeOf(error) === undefined) throw error;
+    ignoreCoded(error);
   }
+}
+
+/** A failed write must not keep a disk locked. */
+function ignoreCoded(error: unknown): void {
+  if (codeOf(error) === undefined) throw error;
 }

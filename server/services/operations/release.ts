@@ -38,6 +38,8 @@ import {
 } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { advised, type Operation, refusal, writeFor } from "./operation.ts";
+import { isDetaching } from "../../../resources/cluster/adoption.ts";
+import { usesKms } from "../../machine_services/kms/dependents.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 
 type Member = Resource<typeof ClusterMachine>;
@@ -120,11 +122,15 @@ export function leftBehind(state: StateView, member: Member, isLast: boolean): s
   const etcd = isLast
     ? "a cluster without etcd, which only a backup brings back"
     : "its member of etcd, if the others have no quorum without it; the audit removes it once they have";
+  const readmit = sh`batuta ctl machine readmit ${member.metadata.id} --boot-from-disk`;
   const data = readDisruptionPolicy(state, clusterOf(member)).hasChecks
     ? ["its volumes, which may hold the only copy of some data: the health checks are skipped"]
     : [];
   return [
     disk,
+    ...usesKms(state, clusterOf(member)) && !isDetaching(cluster.metadata)
+      ? [`its encrypted volumes, which stay locked until "${readmit}"`]
+      : [],
     "its pods, which are not evicted first",
     ...data,
     ...(isControlPlane ? [etcd] : []),
