@@ -208,7 +208,8 @@ export const RolloutReason = defineReasons({
           "nothing is rolled back, so undo the change if it is the cause",
       }, [machine]),
     description: "An application or a check has begun to fail soon after a config patch passed " +
-      "the health gate. A deployment or an outage looks the same, so Batuta undoes nothing.",
+      "the health gate, or while something else changed too. The cause is uncertain, so Batuta " +
+      "stops the rollout, and undoes nothing.",
     remedies: [
       Fitted.undoBlockingPatches,
       otherwise("Look for the cause, and undo the patch if it is to blame.", IF_UNDONE),

@@ -18,6 +18,9 @@ import { fakeComponents } from "../../safety/evidence/testing.ts";
 import { SUSPECT_MS } from "../../safety/timers.ts";
 import { type HealthPorts, observe } from "./gate.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineRollout_Phase as Phase, RolloutChange_Kind as Kind } from "../../../proto/gen/batuta/rollout_record_pb.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 import { createBaselineReader, createStabilityCheck } from "./preflight.ts";
 
 const CONDITION = "[{name: app, apiVersion: v1, resource: pods, condition: object.isUp}]";
@@ -181,7 +184,7 @@ Deno.test("a check is judged after the uncordon and a time to recover", async ()
   match(await judge(15, baseline), /^failed: /);
 });
 
-Deno.test("storage has half an hour after the reboot of any machine, and an old drain excuses nothing", async () => {
+Deno.test("storage has half an hour after the reboot of any machine, and a requested drain has no time", async () => {
   const { app, change, judge, drain, uncordon } = start(CONDITION);
   const baseline = await change("down");
   uncordon("x");
@@ -241,14 +244,45 @@ Deno.test("a cluster without checks makes no call and stores nothing", async () 
   ]);
 });
 
-Deno.test("a check that fails when a drained machine is switched off blames no change", async () => {
-  const { world, change, judge, drain } = start(CONDITION);
-  const switchOffAt = (ms: number) =>
-    world.put(ClusterMachineStatus, "x", { outOfService: {}, silentSince: timestampFromMs(ms) });
-  drain("x", DisruptionPurpose.DRAIN);
+Deno.test("a check fails in the gate only if nothing else has changed, and always after it", async () => {
+  type Cluster = ReturnType<typeof start>;
+  const receive = ({ world }: Cluster, machine: string, subject: string) =>
+    world.put(MachineRolloutStatus, machine, {
+      rollouts: [{
+        change: { kind: Kind.PATCH, subject },
+        phase: Phase.PASSED,
+        received: timestampFromMs(world.nowMs),
+      }],
+    });
+  const silent = { ready: true, silentSince: timestampFromMs(1) };
+  const events: Readonly<Record<string, readonly [(cluster: Cluster) => unknown, string]>> = {
+    "nothing": [() => {}, "failed"],
+    "the same patch elsewhere": [(cluster) => receive(cluster, "x", "own"), "failed"],
+    "another patch elsewhere": [(cluster) => receive(cluster, "x", "other"), "passed"],
+    "a silent machine": [({ world }) => world.put(ClusterMachineStatus, "x", silent), "passed"],
+    "a reboot": [({ world }) => world.put(Link, "x", { nodePublicKey: "next" }), "passed"],
+    "a new machine": [({ world }) => world.put(ClusterMachineStatus, "new", {}), "passed"],
+    "a requested drain": [({ drain }) => drain("x", DisruptionPurpose.DRAIN), "passed"],
+  };
+  for (const [name, [happen, inGate]] of Object.entries(events)) {
+    const cluster = start(CONDITION);
+    const { world, change, judge } = cluster;
+    world.put(ClusterMachineStatus, "x", { ready: true });
+    world.put(ClusterMachineStatus, "off", { outOfService: {}, silentSince: timestampFromMs(1) });
+    const baseline = await change("down");
+    receive(cluster, "w", "own");
+    happen(cluster);
+    world.put(MachineSetSlots, "s", { slots: [{ machine: "w", baseline }] });
+    match(await judge(3, baseline), new RegExp(`^${inGate}`), name);
+    world.put(MachineSetSlots, "s", { slots: [] });
+    match(await judge(3, baseline), /^failed: /, name);
+  }
+});
+
+Deno.test("a machine that failed before the baseline makes a failed check uncertain", async () => {
+  const { world, change, judge } = start(CONDITION);
+  world.put(ClusterMachineStatus, "x", { ready: false });
   const baseline = await change("down");
-  switchOffAt(world.nowMs);
-  match(await judge(600, baseline), /^awaited: .* while x is drained or down/);
-  switchOffAt(world.nowMs - 86_400_000);
-  match(await judge(1, baseline), /^failed: /);
+  world.put(MachineSetSlots, "s", { slots: [{ machine: "w", baseline }] });
+  strictEqual(await judge(3, baseline), "passed");
 });

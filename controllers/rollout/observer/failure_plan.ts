@@ -65,7 +65,7 @@ export function planFailure(facts: GateFailureFacts): Plan<typeof HealthGateFail
     // The start time and the suspects are kept, in case the machine fails again.
     return { ...write, spec: { ...before, configSha256: "" } };
   }
-  const { evidence, component, summary, detail, isIntermittent, isOfCluster } = failure;
+  const { evidence, component, summary, detail, isIntermittent, isOfCluster, isUncertain } = failure;
   const now = timestampFromMs(facts.nowMs);
   const predatesPatches = beganInEarlierChange(failure, facts) || beganBeforeChange(failure, facts);
   const isNew = before.configSha256 !== sha256 || before.predatesPatches !== predatesPatches;
@@ -73,6 +73,7 @@ export function planFailure(facts: GateFailureFacts): Plan<typeof HealthGateFail
   const spec = {
     ...before,
     ...{ evidence, component, summary, detail, isIntermittent, isOfCluster, predatesPatches },
+    isUncertain,
     ...predatesPatches && { patches: [] },
     configSha256: sha256,
     since: before.since ?? lastChange?.time ?? now,

@@ -40,6 +40,7 @@ export interface Failure extends Pick<HealthGateFailureSpec, "evidence" | "compo
   readonly detail?: string;
   readonly isIntermittent?: boolean;
   readonly isOfCluster?: boolean;
+  readonly isUncertain?: boolean;
 }
 
 /** What a failure follows from. */
@@ -50,6 +51,8 @@ export interface FailureFacts extends Moment {
   readonly tolerated: readonly string[];
   /** A probe that passed before the change, and fails now. */
   readonly probe?: Probe | undefined;
+  /** That probe is a health check, and something else has changed since its baseline. */
+  readonly isProbeUncertain?: boolean | undefined;
   /** The machine has used up its time to pass, or to recover. */
   readonly isTimedOut: boolean;
 }
@@ -195,6 +198,7 @@ function findFailedProbe(facts: FailureFacts): Failure | undefined {
     detail,
     fault: "",
     ...isOfHealthCheck(probe) && { isOfCluster: true },
+    ...(facts.isProbeUncertain || stored?.isUncertain) && { isUncertain: true },
   };
 }
 

@@ -94,7 +94,7 @@ export function advanceHistory(
   const earlier = before?.faults ?? new Map();
   const faults = trackFaults(
     earlier,
-    isExcused ? findings.filter((each) => !dependsOnOthers(each)) : findings,
+    isExcused ? findings.filter((each) => !dependsOnOthers(each, stage)) : findings,
     // After the gate, the kubelet has its image.
     isLate ? { ...sample, isKubeletUnhealthy: true } : sample,
     nowMs,
@@ -134,8 +134,11 @@ function hidesHealth({ check, isInconclusive }: Finding): boolean {
   return check === "talos-api" || (check === "node" && isInconclusive === true);
 }
 
-function dependsOnOthers({ check }: Finding): boolean {
-  return check === "pods" || check === "health-checks" || isStaticPod(check);
+/** A health check that stops a rollout has its verdict, whatever happens to other machines. */
+function dependsOnOthers({ check }: Finding, stage: ChangeStage): boolean {
+  return check === "health-checks"
+    ? stage === "afterRollout"
+    : check === "pods" || isStaticPod(check);
 }
 
 /** A static pod has run with the change, so it is judged like a workload from now on. */

@@ -38,6 +38,8 @@ import { isFailedPhase } from "./phases.ts";
 import { SESSION } from "./verdict.ts";
 import { regressions } from "../../safety/evidence/checks.ts";
 import { orNothing } from "../../safety/evidence/component_log.ts";
+import { hasOtherChange } from "../../safety/evidence/other_changes.ts";
+import { isOfHealthCheck } from "../../safety/probes/results.ts";
 import { OBSERVED } from "../../shared/observed.ts";
 import { TARGET } from "../../shared/talos_target.ts";
 import { type Clock } from "../../../lib/base/clock.ts";
@@ -264,6 +266,7 @@ async function observeChanges(
     ? gates.find((gate) => gate.change === change)?.assessment ?? await assessFor(change)
     : undefined;
   const probe = findFailedProbe(facts);
+  const subject = { machine: id, cluster: facts.config?.metadata.labels[LABEL_CLUSTER] ?? "" };
   const history = await extendHistory(assessment, probe, facts);
   return {
     memory: { series, history, wasSampled: staysSampled(facts) },
@@ -274,6 +277,8 @@ async function observeChanges(
       history,
       gates,
       probe,
+      isProbeUncertain: probe && isOfHealthCheck(probe) &&
+        await hasOtherChange(subject, change.baseline?.healthChecks, facts.reader),
       isPreparing: open.some(({ stage }) => stage === "preparing"),
       gateFailure: facts.gateFailure?.spec,
       boot: facts.boot,

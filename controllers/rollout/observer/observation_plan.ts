@@ -59,6 +59,7 @@ export interface ObservationFacts extends Moment {
   /** A further change is being prepared. */
   readonly isPreparing: boolean;
   readonly probe: Probe | undefined;
+  readonly isProbeUncertain?: boolean | undefined;
   /** The failure of a configuration, which an older release may have stored. */
   readonly gateFailure: HealthGateFailureSpec | undefined;
   readonly boot: string;
@@ -135,6 +136,7 @@ function judgeInGate(
     history,
     tolerated,
     probe,
+    isProbeUncertain: facts.isProbeUncertain,
     // The timeout of a configuration covers its probes too.
     isTimedOut: isTimedOut && (operation === Operation.CONFIG || !isPassed),
     nowMs,
@@ -240,6 +242,7 @@ function withFailure(spec: Spec, found: Failure | undefined, nowMs: number): Spe
     detail = "",
     isIntermittent = false,
     isOfCluster = false,
+    isUncertain = false,
   } = found;
   const isSame = spec.failure?.evidence === evidence && spec.fault === fault;
   const failure = create(HealthGateFailureSpecSchema, {
@@ -249,6 +252,7 @@ function withFailure(spec: Spec, found: Failure | undefined, nowMs: number): Spe
     detail,
     isIntermittent,
     isOfCluster,
+    isUncertain,
     detected: isSame ? spec.failure?.detected : timestampFromMs(nowMs),
   });
   return { ...spec, failure, fault };

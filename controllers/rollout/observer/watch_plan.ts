@@ -128,12 +128,13 @@ function listFailures(facts: WatchFacts): LateFailure[] {
   return failures;
 }
 
-/** Absent if another machine explains the fault. */
+/** Absent for a workload that another machine may have disturbed. */
 function judge(
-  { phase, fault }: MachineObservationSpec,
+  { phase, fault, failure }: MachineObservationSpec,
   entry: WatchedMachine,
   { members }: WatchFacts,
 ): Verdict | undefined {
+  if (failure?.isOfCluster) return Verdict.SUSPECTED;
   if (phase !== Phase.DEGRADED || !isOwnFault(fault)) {
     return isDisturbed(entry, members) ? undefined : Verdict.SUSPECTED;
   }

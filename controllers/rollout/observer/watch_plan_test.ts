@@ -44,7 +44,8 @@ function entry(machine: string): WatchedMachine {
 }
 
 function failing(fault: string, boot = "1"): Partial<Member> {
-  const failure = { summary: "it fails", detected: { seconds: 60n } };
+  const isOfCluster = fault.startsWith("health-checks/");
+  const failure = { summary: "it fails", detected: { seconds: 60n }, isOfCluster };
   const spec = { phase: Phase.DEGRADED, change: "1", boot, gatedBoot: "1", fault, failure };
   return { observation: create(MachineObservation.schema, spec), isReady: fault !== "node/" };
 }
@@ -84,6 +85,7 @@ Deno.test("a machine is rolled back only if its own components fail, and no othe
     "an application": [{ B: failing("pods/shop"), x: {} }, "SUSPECTED B"],
     "a DaemonSet": [{ B: failing("daemon-sets/cni"), x: {} }, "SUSPECTED B"],
     "a health check": [{ B: failing("health-checks/a") }, "SUSPECTED B"],
+    "a health check beside a lost machine": [{ B: failing("health-checks/a"), x: { silentSinceMs: 50_000 } }, "SUSPECTED B"],
     "a full disk": [{ B: failing("pressure/DiskPressure") }, "SUSPECTED B"],
     "an application during a drain": [{ B: failing("pods/shop"), x: { isDisrupted: true } }, ""],
     "a timeout": [{ B: failing("") }, ""],

@@ -20,9 +20,9 @@ export const UNDO_POLL_MS = 5_000;
 /** After a start or a stall of the server, a machine has this long to show that it has recovered, in ms. */
 const OBSERVE_MS = 60_000;
 
-/** Whether a machine fails now, on evidence. A timeout proves nothing about the change. */
-export function isProven({ configSha256, evidence }: HealthGateFailureSpec): boolean {
-  return configSha256 !== "" && evidence !== Evidence.TIMEOUT;
+/** Whether a machine fails now, on evidence. A timeout or an uncertain failure proves nothing about the change. */
+export function isProven({ configSha256, evidence, isUncertain }: HealthGateFailureSpec): boolean {
+  return configSha256 !== "" && evidence !== Evidence.TIMEOUT && !isUncertain;
 }
 
 /** Whether a failure has lasted for `delayMs`, and this server has seen it. */

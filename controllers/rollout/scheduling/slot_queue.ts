@@ -166,7 +166,7 @@ export function findStop({ regressions, current }: SlotFacts): Regression | unde
 export function findStopOfBroken(facts: SlotFacts): Regression | undefined {
   const isOfCluster = ({ findings }: Regression): boolean =>
     findings.length > 0 &&
-    findings.every(({ check, isInconclusive }) => check === "health-checks" && isInconclusive);
+    findings.every(({ check }) => check === "health-checks");
   const regressions = (facts.regressions ?? []).filter((each) => !isOfCluster(each));
   return findStop({ ...facts, regressions });
 }

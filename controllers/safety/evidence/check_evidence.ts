@@ -7,7 +7,6 @@
  * @module
  */
 
-import { MachineDisruptionSpec_Step as Step } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { lookup, type ReaderOf } from "../../../lib/cosi/inputs.ts";
 import { instantMs, type Metadata } from "../../../lib/cosi/resource.ts";
 import type {
@@ -20,27 +19,19 @@ import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import {
-  ClusterDisruptions,
-  MachineDisruption,
-} from "../../../resources/maintenance/disruption.ts";
+import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
+import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
 import {
   type AnsweredCheck,
   baselineOfChecks,
   changeMsOf,
-  countInService,
-  hasFailedElsewhere,
-  hasLostMachine,
   judgeChecks,
 } from "./check_outcomes.ts";
 import { type HealthCheck, keyOfCheck, listHealthChecks } from "./check_syntax.ts";
 import type { Evidence, Observation } from "./checks.ts";
-import { findLastPass, noteObservedPass } from "./later_passes.ts";
+import { hashOtherMachines, hasOtherChange, OTHER_CHANGE_SOURCES } from "./other_changes.ts";
 import { askCheck, type CheckPorts } from "./shared_checks.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
-import { isExemptFromChecks } from "../../../resources/cluster/member_state.ts";
-import { listDrained } from "../../../resources/maintenance/drains.ts";
 import { CLUSTER_CHECK_INPUTS, findClusterChecks } from "./cluster_checks.ts";
 
 /** The inputs of {@linkcode withHealthChecks}. */
@@ -49,11 +40,11 @@ export const HEALTH_CHECK_INPUTS = {
     Cluster,
     ClusterDisruptions,
     ClusterMachineConfigStatus,
-    ClusterMachineStatus,
-    MachineDisruption,
+    KubernetesHealthCheck,
     MachineSet,
     MachineSetSlots,
   ),
+  ofOtherChanges: OTHER_CHANGE_SOURCES,
   ...CLUSTER_CHECK_INPUTS,
 };
 
@@ -91,7 +82,11 @@ export async function withHealthChecks<T extends Observed>(
   const cluster = labels[LABEL_CLUSTER] ?? "";
   const healthChecks = await findClusterChecks(await reader.find(Cluster, cluster), reader);
   const checks = listHealthChecks(healthChecks);
-  if (checks.length === 0) return observed;
+  // The probes run the Jobs, whose failure is compared with this baseline too.
+  const jobs = before === "new"
+    ? await reader.list(KubernetesHealthCheck, { labels: { [LABEL_CLUSTER]: cluster } })
+    : [];
+  if (checks.length + jobs.length === 0) return observed;
   const target = await findKubernetesTarget(cluster, reader);
   const ask = (asked: readonly HealthCheck[], sinceMs: number): Promise<AnsweredCheck[]> =>
     Promise.all(asked.map(async (check) => ({
@@ -101,16 +96,14 @@ export async function withHealthChecks<T extends Observed>(
         maxAgeMs: Math.min(maxAgeMs, MAX_AGE_MS),
       }, signal),
     })));
-  const listMembers = async () =>
-    await reader.list(ClusterMachineStatus, { labels: { [LABEL_CLUSTER]: cluster } });
   if (before === "new") {
-    const machines = countInService(await listMembers(), ports.clock.nowMs());
+    const otherMachines = await hashOtherMachines({ machine: id, cluster }, reader);
     const taken = baselineOfChecks(await ask(checks, 0), {
       earlier: await listEarlierBaselines(id, cluster, reader),
       boot,
       nowMs: ports.clock.nowMs(),
     });
-    return { ...observed, evidence: { ...evidence, healthChecks: { ...taken, ...machines } } };
+    return { ...observed, evidence: { ...evidence, healthChecks: { ...taken, otherMachines } } };
   }
   const set = await reader.find(MachineSetSlots, labels[LABEL_MACHINE_SET] ?? "");
   const holdsSlot = set?.spec.slots.some((slot) => slot.machine === id);
@@ -127,48 +120,19 @@ export async function withHealthChecks<T extends Observed>(
   const all = await ask(judged, changeMsOf(after));
   // A machine may have gone down while the checks ran.
   const later = (await reader.find(ClusterDisruptions, cluster))?.spec;
-  const downSinceMs = await readDownTimes(later, reader, after.nowMs);
-  const failed = all.filter(({ result }) => result.kind !== "passed");
-  const keysOf = (some: readonly AnsweredCheck[]) => some.map(({ check }) => keyOfCheck(check));
-  if (failed.length === 0 && all.length > 0) {
-    await noteObservedPass(ports, { cluster, keys: keysOf(all), listMembers });
-  }
-  const members = failed.length > 0 && await listMembers();
-  const isExplained = members &&
-    (hasFailedElsewhere(members, { ...after, disruptions: later }) ||
-      hasLostMachine(members, findLastPass(ports, { cluster, keys: keysOf(failed) }, before)));
-  // The other machine may need this slot for its fix. The check then holds the unchanged machines.
-  const answers = isExplained && holdsSlot ? all.filter((each) => !failed.includes(each)) : all;
-  const { findings, ...rest } = judgeChecks(answers, {
+  const { findings, ...rest } = judgeChecks(all, {
     ...after,
-    ...later?.grants.length ? { disruptions: later, downSinceMs } : {},
-    isExplained,
+    ...later?.grants.length ? { disruptions: later } : {},
   });
+  // An uncertain failure counts only after the gate, where it stops the rollout and undoes nothing.
+  // The cause may be another machine, which needs this slot for its fix.
+  const isDeferred = holdsSlot && findings.length > 0 &&
+    await hasOtherChange(after, before, reader);
+  const counted = isDeferred ? [] : findings;
   return {
     ...observed,
-    observation: { ...observation, ...rest, findings: [...observation.findings, ...findings] },
+    observation: { ...observation, ...rest, findings: [...observation.findings, ...counted] },
   };
-}
-
-/** For each requested drain: when its last pod left, or its machine went down. */
-async function readDownTimes(
-  disruptions: Parameters<typeof listDrained>[0],
-  reader: Reader,
-  nowMs: number,
-): Promise<Map<string, number>> {
-  const downSinceMs = new Map<string, number>();
-  for (const drained of listDrained(disruptions)) {
-    const member = await reader.find(ClusterMachineStatus, drained);
-    if (isExemptFromChecks(member)) {
-      downSinceMs.set(drained, instantMs(member?.spec.silentSince) || nowMs);
-      continue;
-    }
-    const drain = (await reader.find(MachineDisruption, drained))?.spec;
-    if (drain) {
-      downSinceMs.set(drained, drain.step === Step.READY ? instantMs(drain.since) : nowMs);
-    }
-  }
-  return downSinceMs;
 }
 
 /** The baselines of the machines that are being changed, and of this machine's change in its rollout. */

@@ -3,8 +3,8 @@
 /**
  * What the cluster's health checks say about a change, compared with their baseline.
  *
- * A check judges the whole cluster, so a machine that is down or has just come back explains its
- * failure as well as the change does. Such a failure is no finding. The check is awaited instead.
+ * A check judges the whole cluster, so its failure has no verdict while an operation has a machine
+ * down, or the cluster still recovers from that. The check is awaited instead.
  *
  * A check judges a change only if it passed before, but every check guards a reboot.
  *
@@ -14,9 +14,7 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { sh } from "../../../lib/base/shell.ts";
-import type { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
-import { ANNOTATION_WAS_READY } from "../../../resources/labels.ts";
-import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import {
   type ClusterDisruptionsSpec,
   DisruptionPurpose,
@@ -40,9 +38,6 @@ const RECOVERY_MS = 60_000;
  */
 const REBUILD_MS = 30 * 60_000;
 
-/** A check may still pass for this long after a machine has failed, in ms. */
-export const UNNOTICED_MS = 2 * 60_000;
-
 /** A check with its answer. */
 export type AnsweredCheck = CheckAnswer & { readonly check: HealthCheck };
 
@@ -62,10 +57,6 @@ export interface AfterChange {
   /** When the machine got its last configuration; 0 if that is not known. */
   readonly configuredMs: number;
   readonly disruptions: ClusterDisruptionsSpec | undefined;
-  /** For each requested drain: when its last pod left, or its machine went down. */
-  readonly downSinceMs?: ReadonlyMap<string, number>;
-  /** By {@linkcode hasFailedElsewhere} or {@linkcode hasLostMachine}. */
-  readonly isExplained?: boolean;
   readonly boot: string;
   readonly nowMs: number;
 }
@@ -96,44 +87,6 @@ export function changeMsOf(after: AfterChange): number {
 /** When the machine that was down last came back; 0 if the checks have passed since. */
 function returnMsOf({ disruptions }: AfterChange): number {
   return Math.max(0, instantMs(disruptions?.lastMachineUntil) - SUSPECT_MS);
-}
-
-/** Whether another machine has failed since about the baseline, without a drain or a reboot. */
-export function hasFailedElsewhere(
-  members: readonly Resource<typeof ClusterMachineStatus>[],
-  { machine, before, disruptions }: Pick<AfterChange, "machine" | "before" | "disruptions">,
-): boolean {
-  const excluded = new Set([machine, ...disruptions?.grants.map((each) => each.machine) ?? []]);
-  return members.some(({ metadata: { id, annotations }, spec }) => {
-    const since = spec.unreadySince ?? spec.silentSince;
-    return since !== undefined && instantMs(since) >= instantMs(before.time) - UNNOTICED_MS &&
-      ANNOTATION_WAS_READY in annotations && !excluded.has(id);
-  });
-}
-
-/** Counts the machines that are in service, for a baseline. */
-export function countInService(
-  members: readonly Resource<typeof ClusterMachineStatus>[],
-  nowMs: number,
-): Pick<HealthCheckBaseline, "machines" | "unavailable"> {
-  const unavailable = members.filter(({ metadata, spec }) => {
-    const since = spec.unreadySince ?? spec.silentSince;
-    return !(ANNOTATION_WAS_READY in metadata.annotations) ||
-      since !== undefined && instantMs(since) < nowMs - UNNOTICED_MS;
-  }).map(({ metadata }) => metadata.id);
-  return { machines: members.length - unavailable.length, unavailable };
-}
-
-/** Whether a machine that was in service at the baseline has left. A check may never recover from that. */
-export function hasLostMachine(
-  members: readonly Resource<typeof ClusterMachineStatus>[],
-  { time, machines, unavailable }: HealthCheckBaseline,
-): boolean {
-  const others = new Set(unavailable);
-  const remaining = members.filter(({ metadata: { id, created } }) =>
-    instantMs(created) <= instantMs(time) && !others.has(id)
-  );
-  return remaining.length < machines;
 }
 
 /** The findings of the checks that the baseline has, and the first check that is awaited. */
@@ -174,32 +127,24 @@ function judge(answer: AnsweredCheck, after: AfterChange): Finding | string | un
     return lacksSamples(sampling, changeMs, after.nowMs) ? waitsForSamples : undefined;
   }
   const state = result.kind === "failed" ? `${title} fails` : `${title} has no answer`;
-  const disruption = describeDisruption(check, after);
-  if (disruption !== undefined) {
-    return `${state} ${disruption}: ${result.cause.slice(0, MAX_MESSAGE_LENGTH)}; wait${advice}`;
+  const downtime = describeDowntime(check, after);
+  if (downtime !== undefined) {
+    return `${state} ${downtime}: ${result.cause.slice(0, MAX_MESSAGE_LENGTH)}; wait${advice}`;
   }
   if (failsOnOldSamples(answer, after)) return waitsForSamples;
   const finding = { check: "health-checks", item: keyOfCheck(check) } as const;
-  if (
-    result.kind === "failed" && after.before.passed.includes(finding.item) && !after.isExplained
-  ) {
+  if (result.kind === "failed" && after.before.passed.includes(finding.item)) {
     return { ...finding, message: `${state}: ${result.cause}`.slice(0, MAX_MESSAGE_LENGTH) };
   }
   const cause = result.cause.slice(0, MAX_MESSAGE_LENGTH / 2);
   return { ...finding, message: `${state}: ${cause}; fix that${advice}`, isInconclusive: true };
 }
 
-/** The drain or reboot since the baseline from which the check may not have recovered yet. */
-function describeDisruption(check: HealthCheck, after: AfterChange): string | undefined {
+/** The operation that has a machine down, or has just ended. A requested drain has no end to wait for. */
+function describeDowntime(check: HealthCheck, after: AfterChange): string | undefined {
   const { machine, before, disruptions, boot, nowMs } = after;
   const baselineMs = instantMs(before.time);
-  // The check has passed in spite of a drain that a user requested earlier.
-  // A machine that is out of service may go down long after its drain, and a check notices that late.
-  const wentDown = (id: string): boolean =>
-    (after.downSinceMs?.get(id) ?? -Infinity) >= baselineMs - RECOVERY_MS;
-  const down = disruptions?.grants.find(({ machine: id, purpose, since }) =>
-    purpose !== DisruptionPurpose.DRAIN || instantMs(since) >= baselineMs || wentDown(id)
-  );
+  const down = disruptions?.grants.find(({ purpose }) => purpose !== DisruptionPurpose.DRAIN);
   const nameOf = (id: string): string => id === machine ? "the machine" : id;
   if (down !== undefined) return `while ${nameOf(down.machine)} is drained or down`;
   const { lastMachine = "" } = disruptions ?? {};

@@ -67,6 +67,23 @@ async function expectFirstRemedy(fixture: Fixture, expected: RegExp): Promise<vo
   fixture.site.expect(`explain advises ${expected}: ${text}`, expected.test(command + description));
 }
 
+/** The one outcome of an uncertain failure. */
+async function expectSuspected(fixture: Fixture): Promise<void> {
+  const { site } = fixture;
+  const { output } = await fixture.runQuietly(["explain", "one"]);
+  site.expect(
+    `explain names the patch, with its undo: ${output}`,
+    /Undo the change of config patch "500-tuning.*\n.*rollout undo one\//.test(output),
+  );
+  site.expect("the patch has reached one worker", site.workers.filter(hasPatch).length === 1);
+  site.expect("nothing is rolled back", !isRolledBack(fixture));
+}
+
+function untilSuspected({ site }: Fixture): Promise<void> {
+  const isSuspected = (): boolean => site.waitCodes.includes("PatchSuspected");
+  return site.until("the patch is a suspect", isSuspected, 10 * MINUTE_MS);
+}
+
 async function wrapPorts({ site }: Fixture, wrap: (ports: Ports) => Ports): Promise<void> {
   await site.stopServer();
   site.wrapPorts = wrap;
@@ -190,7 +207,8 @@ Deno.test("a health check that fails with another machine undoes no patch, and h
   const other = fixture.machine(site.workers.find((each) => each !== canary)?.id ?? "");
   fixture.powerOff(other.hostname);
   await expectNoRollback(fixture, 5);
-  site.expect("the patch has reached one worker", site.workers.filter(hasPatch).length === 1);
+  await untilSuspected(fixture);
+  await expectSuspected(fixture);
   other.switchOn();
   await expectFinished(fixture);
 });
@@ -207,6 +225,8 @@ Deno.test("a health check that fails at the end of an earlier drain undoes no pa
   if (node) node.isProtected = false;
   await expectNoRollback(fixture, 4);
   site.expect("the drain has ended", node?.pods.has("application") === false);
+  await untilSuspected(fixture);
+  await expectSuspected(fixture);
   await fixture.ctl("machine uncordon worker-3 --no-wait");
   await expectFinished(fixture);
 });
@@ -222,7 +242,7 @@ Deno.test("a health check that fails after the removal of another machine undoes
   site.expect("the machine has left", site.workers.length === 2);
 });
 
-Deno.test("a removal after which a health check has passed does not excuse a patch", async () => {
+Deno.test("a harmful patch behind a removal stops as a suspect, and its undo ends that", async () => {
   await using fixture = await startFixture({ ...SMALL, workers: 3 });
   const { site, world } = fixture;
   await addShopCheck(fixture, () => site.workers.some(hasPatch));
@@ -233,7 +253,23 @@ Deno.test("a removal after which a health check has passed does not excuse a pat
   await fixture.wait(1);
   site.expect("the patch waits for the removal", !site.workers.some(hasPatch));
   for (const node of world.nodes.values()) node.isProtected = false;
-  await site.until("the patch is rolled back", () => isRolledBack(fixture), 10 * MINUTE_MS);
+  await untilSuspected(fixture);
+  await fixture.restartServer();
+  await expectNoRollback(fixture, 2);
+  await expectSuspected(fixture);
+  await fixture.ctl("rollout undo one/config --no-wait");
+  await site.until("no worker has the patch", () => !site.workers.some(hasPatch), 10 * MINUTE_MS);
+});
+
+Deno.test("a Job that fails with another machine makes a patch a suspect", async () => {
+  await using fixture = await startFixture(SMALL);
+  const { site, world } = fixture;
+  await fixture.addHealthCheck("passing");
+  const canary = await patchCanary(fixture, SYSCTL);
+  fixture.powerOff(site.workers.find((each) => each !== canary)?.hostname ?? "");
+  world.isJobFailing = true;
+  await expectNoRollback(fixture, 4);
+  await expectSuspected(fixture);
 });
 
 Deno.test("the rollback for a health check's Job waits for its drain", async () => {
