@@ -9,7 +9,8 @@
 
 import type { Reason } from "../../../lib/base/reason.ts";
 import { isCordonRequested } from "../../safety/guards/pending_operations.ts";
-import type { Metadata } from "../../../lib/cosi/resource.ts";
+import { type Metadata, writtenMs } from "../../../lib/cosi/resource.ts";
+import { MachineUpgradeSpec_Step as UpgradeStep } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
   DisruptionPurpose as Purpose,
@@ -17,6 +18,7 @@ import {
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { asGuarded, findRefusal } from "../../safety/guards/guards.ts";
+import { CALL_IGNORED_MS } from "../../safety/timers.ts";
 import type { Situation } from "./procedure_facts.ts";
 
 /** The hold that stops an operation that was admitted. Such an operation outlasts its window. */
@@ -42,5 +44,18 @@ export function mustReleaseRemoval(machine: Metadata, situation: Situation): boo
     ? step <= RemovalStep.DRAIN
     : resetInBoot === undefined;
   return situation.record.purpose === Purpose.REMOVAL && isIntact && mustGiveWay(situation) &&
+    !isCordonRequested(situation);
+}
+
+/**
+ * An upgrade cannot withdraw once its disk may have changed, so it is queued again. From then on, a
+ * reboot may have been sent although its reply was lost.
+ */
+export function mustRequeueUpgrade(situation: Situation): boolean {
+  const { record, upgrade, nowMs } = situation;
+  if (record.purpose !== Purpose.UPGRADE || record.step !== Step.READY || !upgrade) return false;
+  const mayBeSent = [UpgradeStep.INSTALL, UpgradeStep.REBOOT].includes(upgrade.spec.step) &&
+    nowMs - writtenMs(upgrade.metadata) <= CALL_IGNORED_MS;
+  return record.cordoned && !record.isBroken && !mayBeSent && mustGiveWay(situation) &&
     !isCordonRequested(situation);
 }

@@ -16,7 +16,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { countedMs } from "../../../lib/base/listening.ts";
-import { findStoppingHold, mustGiveWay, mustReleaseRemoval } from "./held_operation.ts";
+import { findStoppingHold, mustGiveWay, mustReleaseRemoval, mustRequeueUpgrade } from "./held_operation.ts";
 import type { Plan, Write } from "../../../lib/cosi/plan.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
@@ -141,6 +141,10 @@ export function planDisruption(
   }
   const situation = { ...found, record };
   if (mustReleaseRemoval(machine.metadata, situation)) return beginUncordon(machine, record, facts);
+  if (mustRequeueUpgrade(situation)) {
+    const changes = enqueue(first.operationId, facts.nowMs);
+    return write(machine, record, { ...findWait(situation), changes, retryAfterMs: 0 });
+  }
   const { retryAfterMs, ...plan } = write(machine, record, STEPS[record.step](situation));
   return isOnlyQueued(situation) || retryAfterMs === undefined ? plan : { ...plan, retryAfterMs };
 }
