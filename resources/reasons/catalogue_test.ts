@@ -60,7 +60,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     MembersNotReadopted InstallationNotConfirmed EtcdNotFoundAfterRestore
     NodeUnreachable EtcdUnavailable EtcdMemberDown EtcdNotRedundant StorageDegraded OtherSecrets
     FileWithoutNode InstallerImage EtcdVersionChanges EtcdRestarts UnknownFlag NodeLosesNetwork UpgradeFirst
-    MachineKeepsRestarting ConnectionUnstable
+    MachineKeepsRestarting ConnectionUnstable NodeRenamed
     NodePressure TalosDiagnostic VolumeFailed BootWaitsForService VarFillingUp
     EtcdPeerAddressChanged TalosVersionDiffers ControlPlaneOnDHCP InstallImagePinned
     PatchFailedBefore PatchRolledBack RollbackProposed RollbackDidNotHeal PatchSuspected MachineSetOversized

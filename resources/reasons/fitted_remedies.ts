@@ -26,6 +26,7 @@ const DESCRIPTIONS = {
   repairSite: ["Power on the machines that are off. Replace them only if they are lost for good.", IF_REMOVED],
   lostReboot: ["If the console shows no boot, power the machine on.", NO_LOSS],
   restoreAddress: ["Give the machine its former address, and reboot it. Do not wipe or replace it. Recover etcd only if it has no quorum and the addresses cannot come back.", PODS],
+  pinHostname: ["Give the machine its former host name, or keep the new one.", VOLUMES],
   confirmHardware: ["Confirm the new UUID, if you have moved the disk.", { loss: "protection", loses: "no data, but the new hardware gets the member's disk keys" }],
   bootFromDisk: ["Remove the boot media, and boot the machine from its disk.", NO_LOSS],
   reinstall: ["If it has no Talos installation, remove it from the cluster and add it again.", VOLUMES],

@@ -176,6 +176,14 @@ export const RolloutReason = defineReasons({
       ),
     ],
   },
+  NodeRenamed: {
+    severity: "actionRequired",
+    message: (before: string, now: string) =>
+      `the node "${before}" has come back as "${now}"; its local volumes stay bound to the old name`,
+    description: "A machine has got another host name without a patch, usually from DHCP. " +
+      "Kubernetes takes it for a new Node, so its operation has stopped.",
+    remedies: [Fitted.pinHostname],
+  },
   PatchRolledBack: {
     severity: "actionRequired",
     message: (summary: string, detail: string, isComplete: boolean, pods: readonly string[]) =>

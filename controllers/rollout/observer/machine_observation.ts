@@ -35,7 +35,7 @@ import { isTalosReady } from "../gate/return_plan.ts";
 import { createAlarms } from "./alarms.ts";
 import { areOthersReady } from "./other_nodes.ts";
 import { isFailedPhase } from "./phases.ts";
-import { SESSION } from "./verdict.ts";
+import { findRename, SESSION } from "./verdict.ts";
 import { regressions } from "../../safety/evidence/checks.ts";
 import { orNothing } from "../../safety/evidence/component_log.ts";
 import { hasOtherChange } from "../../safety/evidence/other_changes.ts";
@@ -68,6 +68,7 @@ import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 import { RolloutChange_Kind as Kind } from "../../../proto/gen/batuta/rollout_record_pb.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { lastRollouts } from "../../../resources/rollout/machine_rollouts.ts";
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 import type { LogCalls } from "../../../talos/logs.ts";
@@ -172,7 +173,8 @@ export function machineObservationController(ports: ObserverPorts): Controller {
       }
       const spec = nextObservation(found.observed);
       const retryAfterMs = nextPollMs(spec, found.observed, found.facts);
-      return { kind: "write", labels, spec, ...Number.isFinite(retryAfterMs) && { retryAfterMs } };
+      const rename = findRename(spec);
+      return { kind: "write", labels, spec, ...rename && { waiting: RolloutReason.NodeRenamed(rename.before, rename.now) }, ...Number.isFinite(retryAfterMs) && { retryAfterMs } };
     },
   });
 }

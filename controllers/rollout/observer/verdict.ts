@@ -153,6 +153,15 @@ export function failedChecksOf(observation: MachineObservationSpec | undefined):
   }));
 }
 
+/** The two names of a node that has got another one without a patch. */
+export function findRename(
+  observation: MachineObservationSpec | undefined,
+): { readonly before: string; readonly now: string } | undefined {
+  const now = failedChecksOf(observation).find(({ check }) => check === "node-name")?.item;
+  const before = observation?.baseline?.nodeName;
+  return before && now ? { before, now } : undefined;
+}
+
 /** Those that are certain, and concern the machine's own components instead of its workloads. */
 export function ownFaultsOf(observation: MachineObservationSpec): Finding[] {
   return failedChecksOf(observation).filter((each) =>

@@ -32,6 +32,7 @@ const SPECIFIC_FAULTS = codesOf(
   ConfigReason.ConfigLost,
   ConfigReason.ConfigRollbackOverdue,
   LastingReason.EtcdPeerAddressChanged,
+  RolloutReason.NodeRenamed,
   RolloutReason.PatchRolledBack,
   RolloutReason.RollbackProposed,
 );
@@ -220,6 +221,7 @@ function findCause(finding: Cause, candidates: Candidates): Cause | undefined {
   const awaited = (named.length > 0 ? named : [ref]).flatMap(({ id }) => byMachine.get(id) ?? []);
   if (WAITS_FOR_MACHINE.has(code)) return awaited[0];
   if (code === RolloutReason.PatchHeld.code) return awaited.find(isRollback);
+  if (OPERATION_FAULTS.has(code) && own?.reason.code === RolloutReason.NodeRenamed.code) return own;
   if (!GENERAL_FAULTS.has(code)) return undefined;
   // Without a load balancer, no machine of the cluster gets a configuration.
   const noPort = byCode.get(ClusterReason.LoadBalancerPortsExhausted.code);

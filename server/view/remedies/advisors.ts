@@ -47,6 +47,7 @@ import {
 } from "./changes.ts";
 import { bootFromDisk, reinstall } from "./lost_config.ts";
 import { alignVersions, repairRegistry, retryUpgrade } from "./versions.ts";
+import { pinHostname } from "./renamed_node.ts";
 import { relieveNode } from "./node_pressure.ts";
 import { skipFailedClusters, undoStagedUpgrade } from "./staged_upgrades.ts";
 import { adviseOverdue } from "./overdue.ts";
@@ -189,6 +190,7 @@ export function createAdvisors(
     repairSite,
     lostReboot: adviseLostReboot,
     restoreAddress,
+    pinHostname,
     confirmHardware,
     bootFromDisk,
     reinstall,

@@ -242,6 +242,7 @@ export const FOLLOWED_ELSEWHERE: ReadonlyMap<RegExp, string> = new Map([
   [/^cluster scale \S+ --set \S+ --add /, "simulation/drills/causes_test.ts"],
   [/^cluster upgrade /, "simulation/drills/after_upgrade_test.ts"],
   [/^cluster set \S+ --reboot-anyway /, "simulation/drills/operations_test.ts"],
+  [/^machine set \S+ --hostname /, "simulation/machines/renamed_node_test.ts"],
   [/^machine uncordon /, "simulation/drills/operations_test.ts"],
   [/^machine logs \S+( \S+)?$/, "manual/everyday_test.ts"],
   [
