@@ -17,6 +17,7 @@ import { type Metadata, refOf, type Resource, writtenMs } from "../../../lib/cos
 import { inSlices, longLoops } from "../../../lib/cosi/state/slices.ts";
 import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
+import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { JoinRefusal } from "../../../resources/link/admission.ts";
@@ -26,7 +27,7 @@ import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
 import type { Row } from "../fleet/row.ts";
 import type { Fleet, Lease } from "../fleet/table.ts";
-import { findingOf, findingOfQuorum, findingOfWait, type FindingReader } from "./findings.ts";
+import { findingOf, findingOfQuorum, findingOfRestore, findingOfWait, type FindingReader } from "./findings.ts";
 import { listLeadingCauses } from "./diagnosis.ts";
 import type { Cause } from "./explanation.ts";
 import { isFault, isSummary, rank } from "./problems.ts";
@@ -111,7 +112,8 @@ export async function listOpenProblems(
   );
   const own = [...refusals, ...faults, ...stalls, ...lasting];
   const ofClusters: OpenProblem[] = [];
-  await inSlices([...new Set(own.map(({ cluster }) => cluster))], (cluster) => {
+  const restored = listResources(state, RestoreCheck).map(({ metadata }) => metadata.id);
+  await inSlices([...new Set([...own.map(({ cluster }) => cluster), ...restored])], (cluster) => {
     ofClusters.push(...ofCluster(facts, cluster));
     return false;
   });
@@ -133,9 +135,11 @@ function ofCluster(facts: Facts, cluster: string): OpenProblem[] {
   const ref = refOf(Cluster, cluster);
   const source = facts.state.peek(ref)?.metadata;
   const reader = readerIn(facts, cluster);
-  const finding = source &&
-    (findingOfQuorum(reader, cluster) ?? findingOfLostCluster(reader, cluster));
-  return finding ? [{ ...finding, ref, cluster, source, path: [] }] : [];
+  if (source === undefined) return [];
+  return [
+    findingOfQuorum(reader, cluster) ?? findingOfLostCluster(reader, cluster),
+    findingOfRestore(reader, cluster),
+  ].flatMap((finding) => finding ? { ...finding, ref, cluster, source, path: [] } : []);
 }
 
 function ofRefusal({ rows }: Facts, { metadata, spec }: Resource<typeof JoinRefusal>): OpenProblem {

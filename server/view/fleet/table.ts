@@ -16,6 +16,7 @@ import { listen } from "../subscription.ts";
 import { findTableRow, machinesOf, type Row, ROW_SOURCES } from "./row.ts";
 import { Suspects } from "./suspects.ts";
 import { ControllerWait } from "../../../resources/system/controller_wait.ts";
+import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { JoinRefusal } from "../../../resources/link/admission.ts";
 
 /** A subscriber of the table. */
@@ -90,7 +91,7 @@ class Table {
 
   constructor(options: FleetOptions) {
     this.#options = options;
-    this.#work = Promise.all(ROW_SOURCES.map((type) => this.#watch(type)));
+    this.#work = Promise.all([...ROW_SOURCES, RestoreCheck].map((type) => this.#watch(type)));
     this.#touchAll();
     this.suspects.loadWaits(options.state);
   }
@@ -98,6 +99,7 @@ class Table {
   async #watch(type: (typeof ROW_SOURCES)[number]): Promise<void> {
     const watcher = await this.#options.state.openKindWatch(type, { signal: this.#stop.signal });
     listen(watcher, ({ resource: { metadata } }) => {
+      if (type === RestoreCheck) return this.#wake();
       const isSuspect = type === JoinRefusal ||
         type === ControllerWait && this.suspects.updateWait(this.#options.state, metadata.id);
       if (isSuspect) this.#wake();

@@ -31,6 +31,7 @@ for (const [name, start] of repetitions(Object.entries(OPERATIONS))) {
     const { length } = calls.all;
     await site.keeps("no machine is changed", () => calls.all.length === length, 8 * MINUTE_MS);
     match(await fixture.ctl("explain one"), /unfinished in the\s+backup[^]*rollout resume one/);
+    match(await fixture.ctl("explain"), /Action required[^]*unfinished in the\s+backup/);
     await fixture.ctl("rollout resume one");
     await site.until("it goes on", () => calls.all.length > length);
   });
