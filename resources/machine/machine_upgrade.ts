@@ -34,12 +34,17 @@ export function describeUpgrade(spec: MachineUpgradeSpec): string {
   return failure || error || [status, blocker].filter((text) => text !== "").join(": ");
 }
 
-/** Whether an unlocked machine still needs an upgrade to reach a version. */
+/** Whether upgrades continue without a machine of this standing. */
+export function isLeftOut(standing: UpgradeState): boolean {
+  return [UpgradeState.NEW, UpgradeState.LOCKED, UpgradeState.OUT_OF_SERVICE].includes(standing);
+}
+
+/** Whether a machine that is not left out still needs an upgrade to reach a version. */
 export function isPending(
   { standing, target }: MachineUpgradeSpec,
   version = target?.version,
 ): boolean {
-  if (standing === UpgradeState.NEW || standing === UpgradeState.LOCKED) return false;
+  if (isLeftOut(standing)) return false;
   return standing !== UpgradeState.CURRENT || target?.version !== version;
 }
 

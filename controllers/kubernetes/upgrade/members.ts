@@ -46,6 +46,7 @@ import {
   settingsOf,
 } from "../../../talos/config/kubernetes_components.ts";
 import type { Finding } from "../../safety/evidence/checks.ts";
+import { type DownCause, whyDown } from "../../safety/evidence/why_down.ts";
 import { machineLockOf } from "../../safety/guards/slot_state.ts";
 import { desiredComponents } from "./desired_versions.ts";
 import { listExternalVersions } from "../../safety/config_risk/external_upgrade.ts";
@@ -67,8 +68,8 @@ export interface Member {
   readonly isControlPlane: boolean;
   /** Why the machine cannot get a new configuration now. */
   readonly absence: "leaving" | "locked" | "offline" | undefined;
-  /** It is down for a reboot, an upgrade or a patch, and is expected back. */
-  readonly isOrderedDown?: boolean;
+  /** A new failure counts like one that has lasted. */
+  readonly downCause?: DownCause | undefined;
   /** The configuration with its desired versions has been applied. */
   readonly hasConfig: boolean;
   /** The machine has not passed the health gate since its last configuration change. */
@@ -156,7 +157,7 @@ function memberOf(
     name: status?.metadata.labels[LABEL_NODE_NAME] ?? id,
     isControlPlane,
     absence: absenceOf(facts),
-    ...status?.spec.orderedDownSince && { isOrderedDown: true },
+    downCause: status && whyDown(status.spec, Infinity),
     hasConfig: isAnswered && configError === "" && !applied?.spec.applyingSha256 &&
       isDeepStrictEqual(config?.spec.components, desiredComponents(rollout, id, isControlPlane)),
     isSettling: Boolean(applied?.spec.gate),

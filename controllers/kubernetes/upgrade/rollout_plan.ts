@@ -250,8 +250,8 @@ function prepare(
     return { activity, reason: pulled ? `${pulled.processedCount} of ${pulled.totalCount}` : "" };
   }
   const { lastProcessedNode: node, lastProcessedImage: image, lastProcessedError: words } = pulled;
-  const { name = node, isOrderedDown } = members.find(({ id }) => id === node) ?? {};
-  return isOrderedDown && !pulled.isImageMissing
+  const { name = node, downCause } = members.find(({ id }) => id === node) ?? {};
+  return (downCause === "ordered" || downCause === "outOfService") && !pulled.isImageMissing
     ? { activity, reason: `waiting for ${name} to come back` }
     : { activity, error: `${name} cannot pull ${image}: ${words}` };
 }

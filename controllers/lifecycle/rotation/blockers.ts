@@ -51,6 +51,7 @@ import { TARGET } from "../../shared/talos_target.ts";
 import { CLOCK_LEEWAY_MS, type Rotation, stepOf } from "../../shared/rotation_steps.ts";
 import { hashConfig } from "../../config/config_hash.ts";
 import { describeAbsentMember } from "../../../resources/rotation/absent_members.ts";
+import { whyDown } from "../../safety/evidence/why_down.ts";
 import { machineLockOf } from "../../safety/guards/slot_state.ts";
 
 /** The dependencies that verify the new CA. */
@@ -107,7 +108,7 @@ export async function findBlockers(
   for (const member of members) {
     const { labels } = member.metadata;
     const facts = await readInputs(OF_MACHINE, member, reader);
-    const why = whyBehind(member, facts, rotation);
+    const why = whyBehind(member, facts, rotation, ports.clock.nowMs());
     const isAsked = !areWorkersBehind || LABEL_CONTROL_PLANE_ROLE in labels;
     // Pods lose the Kubernetes API in this step, so a worker that is down must not delay their restart.
     if (why !== undefined && (isAsked || rotation.authority === "os")) blockers.push(why);
@@ -144,6 +145,7 @@ function whyBehind(
   { metadata }: Resource<typeof ClusterMachine>,
   { machine, node, config, applied, status }: FactsOf<typeof OF_MACHINE>,
   { step, authority }: Rotation,
+  nowMs: number,
 ): Reason | undefined {
   const blocked = (text: string) =>
     about(OperationReason.CARotationBlocked(`machine ${metadata.id} ${text}`), [metadata.id]);
@@ -158,7 +160,8 @@ function whyBehind(
     if (absence !== undefined) {
       return about(OperationReason.CARotationBlocked(absence), [metadata.id]);
     }
-    return blocked("is disconnected: bring it back, or remove it from the cluster and release it");
+    const isRebooting = status && !status.spec.isRemoved && whyDown(status.spec, nowMs) === "ordered";
+    return isRebooting ? pending("is rebooting") : blocked("is disconnected: bring it back, or remove it from the cluster and release it");
   }
   // A leaving machine gets no new configuration, and its reset needs credentials that it trusts.
   if (metadata.phase !== "running" || applied?.spec.removal) {

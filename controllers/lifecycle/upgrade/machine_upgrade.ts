@@ -7,12 +7,12 @@ import { type Controller, defineController } from "../../../lib/cosi/controller.
 import { wait } from "../../../lib/cosi/plan.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { MachineUpgradeSpec_Step as Step } from "../../../proto/gen/batuta/upgrade_pb.ts";
-import { MachineStatusEvent_MachineStage as EventStage } from "../../../proto/gen/talos/machine_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import {
   type FactsOf,
   type Labelled,
   lookup,
+  narrowed,
   one,
   parent,
   partitioned,
@@ -24,6 +24,7 @@ import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identit
 import {
   ClusterMachine,
   ClusterMachineIdentity,
+  ClusterMachineStatus,
 } from "../../../resources/cluster/cluster_machine.ts";
 import {
   ClusterMachineConfig,
@@ -31,7 +32,6 @@ import {
 } from "../../../resources/config/machine_config.ts";
 import { ANNOTATION_SCHEMATIC_ERROR, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineInstallation } from "../../../resources/machine/installation.ts";
-import { MachineStatusSnapshot } from "../../../resources/machine/machine.ts";
 import {
   MACHINE_UPGRADE_CONTROLLER,
   MachineUpgrade,
@@ -58,6 +58,7 @@ import type { NodeReference } from "../../rollout/disruption/drain.ts";
 import { isApplied } from "../../safety/config_risk/machine_facts.ts";
 import { hasOwnImage } from "../../safety/risk/image_change.ts";
 import { createSchematicReader } from "../../safety/risk/schematic_texts.ts";
+import { whyDown } from "../../safety/evidence/why_down.ts";
 import { slotStateOf } from "../../safety/guards/slot_state.ts";
 import { LIVE_STATUS } from "../../shared/live_status.ts";
 import { TARGET } from "../../shared/talos_target.ts";
@@ -109,7 +110,10 @@ const INPUTS = {
   genOptions: quiet(one(MachineConfigGenOption)),
   config: one(ClusterMachineConfig),
   installation: one(MachineInstallation),
-  snapshot: quiet(one(MachineStatusSnapshot)),
+  member: narrowed(
+    ClusterMachineStatus,
+    (spec) => [spec?.orderedDownSince !== undefined, spec?.outOfService && spec.ready],
+  ),
   told: RUNNING_CONFIG_STATUS,
   identity: quiet(one(ClusterMachineIdentity)),
   status: PRESENT_STATUS,
@@ -232,9 +236,7 @@ async function gatherFacts(
     installPause: live?.stage === Stage.MACHINE_STAGE_MAINTENANCE
       ? await findInstallPause(machine, reader, moment.nowMs)
       : undefined,
-    isRebooting: Boolean(told?.spec.preRebootBootId) ||
-      live?.stage === Stage.MACHINE_STAGE_REBOOTING ||
-      inputs.snapshot?.spec.machineStatus?.stage === EventStage.REBOOTING,
+    downCause: inputs.member && whyDown(inputs.member.spec, moment.nowMs),
     hasNodeToken: inputs.nodeToken !== undefined,
     isAdmitted: current !== undefined && admitted.includes(admissionKeyOf(current)),
     isUpNext: current !== undefined && upNext.includes(admissionKeyOf(current)),

@@ -66,6 +66,7 @@ function planTalosUpgradeStatus(
   const pending = machines.filter(({ spec }) => isPending(spec, version));
   const aside = [
     ...named("locked", UpgradeState.LOCKED, machines),
+    ...named("out of service", UpgradeState.OUT_OF_SERVICE, machines),
     ...named("unreachable", UpgradeState.AWAY, machines),
   ];
   if (pending.length === 0) {

@@ -15,6 +15,7 @@ import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/
 import type { Message, MessageInitShape } from "@bufbuild/protobuf";
 import type { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import type { Verdict } from "../../rollout/gate/stabilization.ts";
+import type { DownCause } from "../../safety/evidence/why_down.ts";
 import type { Risk } from "../../safety/risk_decision.ts";
 import type { SlotState } from "../../safety/guards/slot_state.ts";
 import type { LiveStatus } from "../../shared/live_status.ts";
@@ -47,8 +48,7 @@ export interface UpgradeFacts extends Moment {
   readonly needsUpgradeFirst: boolean;
   readonly installPause?: Reason | undefined;
   readonly hasNodeToken: boolean;
-  /** A configuration change or a user has requested a reboot, or the machine has announced one. */
-  readonly isRebooting?: boolean;
+  readonly downCause?: DownCause | undefined;
   readonly boot: string;
   readonly live: LiveStatus | undefined;
   /** Absent until the server has a Talos session in the machine's current boot. */

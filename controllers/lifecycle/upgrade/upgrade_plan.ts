@@ -27,6 +27,7 @@ import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import type { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
+import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { isTalosReady } from "../../rollout/gate/return_plan.ts";
 import { storedRisk } from "../../safety/risk/pending_upgrades.ts";
@@ -57,7 +58,7 @@ import {
   needsCleanUp,
   planInProgress,
 } from "./upgrade_steps.ts";
-import { BROKEN_MS, LOST_MS } from "../../safety/timers.ts";
+import { BROKEN_MS } from "../../safety/timers.ts";
 import { INSTALL_PAUSE_POLL_MS } from "../install/install_pause.ts";
 /** Plans the next step of a machine's upgrade. */
 export function planMachineUpgrade(
@@ -270,7 +271,7 @@ function planIdleMachine(record: MachineUpgradeSpec, facts: UpgradeFacts): Upgra
     const requeue = facts.health === undefined ? {} : { retryAfterMs: REQUEUE_MS };
     return { ...enterPhase(UpgradeState.FAILED, undefined), ...requeue };
   }
-  if (!isUp(facts)) return planAbsence(record, facts);
+  if (!isUp(facts)) return planAbsence(facts);
   if (schematicError !== undefined) {
     return enterPhase(UpgradeState.UNFIT, undefined, { error: schematicError });
   }
@@ -301,16 +302,16 @@ function planIdleMachine(record: MachineUpgradeSpec, facts: UpgradeFacts): Upgra
   return { ...move, changes };
 }
 
-/** A reboot is progress until it takes too long. Its signs end before the machine is back. */
-function planAbsence(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision {
+/** No worker may be newer than a control plane, so the upgrade waits for each of those. */
+function planAbsence({ downCause, slotState }: UpgradeFacts): UpgradeDecision {
   const { TalosUpgradeInProgress, UpgradeWaitsForMachine } = UpgradeReason;
-  const wasAway = record.standing === UpgradeState.AWAY;
-  const leftMs = LOST_MS - (wasAway ? elapsedMs(record, facts) : 0);
-  const isRebooting = facts.isRebooting ||
-    wasAway && record.reasonCode === TalosUpgradeInProgress.code;
-  if (isRebooting && leftMs > 0) {
+  if (downCause === "ordered") {
     const reason = TalosUpgradeInProgress("the machine is rebooting; it is upgraded afterwards");
-    return { ...enterPhase(UpgradeState.AWAY, reason), retryAfterMs: leftMs };
+    return enterPhase(UpgradeState.AWAY, reason);
+  }
+  if (downCause === "outOfService" && !slotState.joinsEtcd) {
+    const reason = MachineReason.MachineOutOfService("it is upgraded when it runs again");
+    return enterPhase(UpgradeState.OUT_OF_SERVICE, reason);
   }
   return enterPhase(
     UpgradeState.AWAY,

@@ -270,10 +270,17 @@ Deno.test("planMachineUpgrade() remembers an unhealthy image while another is re
   }
 });
 
-Deno.test("planMachineUpgrade() counts a requested reboot as progress for 15 minutes", () => {
-  const rebooting = recordAfter({}, { ...OFF, isRebooting: true });
-  match(decide(rebooting, OFF), /^AWAY.*is rebooting.*\[TalosUpgradeInProgress\]/);
-  match(decide(rebooting, { ...OFF, ...LATE, isRebooting: true }), /\[UpgradeWaitsForMachine\]/);
+Deno.test("planMachineUpgrade() treats an absent machine by the cause of its absence", () => {
+  const ordered = { ...OFF, downCause: "ordered" } as const;
+  match(decide({}, ordered), /^AWAY.*is rebooting.*\[TalosUpgradeInProgress\]/);
+  const overdue = { ...OFF, downCause: "failed" } as const;
+  match(decide(recordAfter({}, ordered), overdue), /\[UpgradeWaitsForMachine\]/);
+  const off = { ...OFF, downCause: "outOfService" } as const;
+  const slotState = (joinsEtcd: boolean) => (
+    { slot: undefined, others: [], clusterLock: undefined, machineLock: undefined, joinsEtcd }
+  );
+  match(decide({}, { ...off, slotState: slotState(false) }), /^OUT_OF_SERVICE/);
+  match(decide({}, { ...off, slotState: slotState(true) }), /^AWAY.*\[UpgradeWaitsForMachine\]/);
   match(decide({}, OFF), /\[UpgradeWaitsForMachine\]/);
 });
 

@@ -42,7 +42,7 @@ import {
   ProgressDeadlineStatus,
   Rollout,
 } from "../../../resources/rollout/rollout.ts";
-import { PodRestartStatus } from "../../../resources/rotation/rotation.ts";
+import { PodRestartStatus, SecretRotation } from "../../../resources/rotation/rotation.ts";
 import { CLUSTER_HOLDS } from "../../shared/holds.ts";
 import { planTimers } from "./deadline_plan.ts";
 import { WAVES } from "./staged.ts";
@@ -59,6 +59,7 @@ const STARTS = {
   disruptions: unread(narrowedMany(MachineDisruption, LABEL_CLUSTER, (spec) => spec?.purpose)),
   status: unread(narrowed(ClusterStatus, (spec) => [spec?.machines?.requested, spec?.ready])),
   kubernetes: unread(one(KubernetesUpgradeStatus)),
+  rotation: unread(narrowed(SecretRotation, (spec) => !spec?.phase && Boolean(spec?.blockers))),
   waves: WAVES,
 };
 

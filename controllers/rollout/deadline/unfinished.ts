@@ -23,7 +23,7 @@ import {
 } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
-import { memberStateOf, staysInCluster } from "../../../resources/cluster/member_state.ts";
+import { isPlannedAbsence, memberStateOf, staysInCluster } from "../../../resources/cluster/member_state.ts";
 import type { RolloutKind } from "../../../resources/cluster/operation_kinds.ts";
 import { manifestStepOf } from "../../../resources/kubernetes/manifest_step.ts";
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";
@@ -36,7 +36,7 @@ import { DisruptionRequest, MachineDisruption } from "../../../resources/mainten
 import { findHold, type Hold, type HoldState } from "../../../resources/maintenance/hold.ts";
 import { isFailing, keyOfChange } from "../../../resources/rollout/machine_rollouts.ts";
 import { isAwaited } from "../../../resources/rollout/participants.ts";
-import { PodRestartStatus } from "../../../resources/rotation/rotation.ts";
+import { PodRestartStatus, SecretRotation } from "../../../resources/rotation/rotation.ts";
 import { isChecking } from "../../../resources/staged_upgrades/awaited.ts";
 import { isRequestFor } from "../../safety/guards/pending_operations.ts";
 import {
@@ -112,7 +112,7 @@ export function listUnfinished(given: OperationFacts): UnfinishedOperation[] {
   if (metadata.phase !== "running") return [deletion(facts)];
   const rollouts = readRollouts(state, metadata.id).filter(({ isOpen }) => isOpen);
   const own = [
-    ...[restore, join, removal, drains, manifests].map((read) => read(facts)),
+    ...[restore, join, removal, drains, manifests, requestedRotation].map((read) => read(facts)),
     ...rollouts.map((each) => rollout(each, facts)),
   ].filter(({ tasks }) => tasks.length > 0);
   return own.length > 0 ? own : stagedUpgrades(facts);
@@ -195,6 +195,18 @@ function podRestarts({ state, cluster, holds }: OperationFacts): Task[] {
   const left = peekResource(state, PodRestartStatus, cluster.metadata.id)?.spec.restarts.length;
   const hold = findHold(holds, "finishRotation");
   return left ? [{ id: "pods", step: COUNTDOWN - left, hold }] : [];
+}
+
+/** A CA rotation has a rollout only once it has begun, which it does not without every machine. */
+function requestedRotation(facts: OperationFacts): UnfinishedOperation {
+  const { state, cluster, holds, nowMs } = facts;
+  const { phase, blockers } = peekResource(state, SecretRotation, cluster.metadata.id)?.spec ?? {};
+  const operation = { key: "rotation", kind: "rotation", name: "the CA rotation" } as const;
+  if (phase || !blockers) return { ...operation, tasks: [] };
+  const queued = { step: 0, ...holding(findHold(holds, "startOperation", { nowMs }), true) };
+  const absent = listOwn(facts, ClusterMachineStatus).filter(isPlannedAbsence)
+    .map(({ metadata: { id } }) => ({ id, machine: id, ...queued }));
+  return { ...operation, tasks: [...absent, { id: "cluster", ...queued }] };
 }
 
 function join(facts: OperationFacts): UnfinishedOperation {

@@ -6,7 +6,7 @@ import {
   MachineUpgradeSpec_Standing as UpgradeState,
   MachineUpgradeSpec_Step as Step,
 } from "../../../proto/gen/batuta/upgrade_pb.ts";
-import { isPending } from "../../../resources/machine/machine_upgrade.ts";
+import { isLeftOut, isPending } from "../../../resources/machine/machine_upgrade.ts";
 import { type NewChange, rolloutChange, shortHash } from "./desired_changes.ts";
 import { isDone, operationOf } from "../../../resources/rollout/machine_rollouts.ts";
 import {
@@ -25,7 +25,7 @@ export function advanceUpgrade(record: MachineRollout, facts: RecordFacts): Mach
   const { standing, step, target } = spec;
   const isOtherImage = target !== undefined && target.schematic !== record.target;
   if (record.change?.kind === Kind.IMAGE && isOtherImage) return { ...record, isSuperseded: true };
-  const isSkipped = standing === UpgradeState.LOCKED || standing === UpgradeState.NEW;
+  const isSkipped = isLeftOut(standing);
   if (record.phase === Phase.DEGRADED) return { ...record, phase: Phase.PASSED };
   if (isSkipped) return { ...record, phase: Phase.QUEUED, isSkipped };
   const version = facts.cluster.spec.talosVersion;
@@ -66,7 +66,7 @@ export function advanceUpgrade(record: MachineRollout, facts: RecordFacts): Mach
       return at(hasChanged ? Phase.VERIFYING : Phase.APPLYING);
     }
     default:
-      return at(Phase.APPLYING, hasRebooted);
+      return at(!hasRebooted && waitsForBudget(facts) ? Phase.QUEUED : Phase.APPLYING, hasRebooted);
   }
 }
 

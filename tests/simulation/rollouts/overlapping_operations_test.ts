@@ -3,7 +3,10 @@
 
 /** An upgrade that meets another operation in a healthy cluster calls nobody. @module */
 
-import { deepStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, match } from "node:assert/strict";
+import { RolloutSpec_Outcome as Outcome } from "../../../proto/gen/batuta/rollout_record_pb.ts";
+import { Rollout } from "../../../resources/rollout/rollout.ts";
+import { fullTest } from "../../support/full_tier.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { MINUTE_MS } from "../world/site.ts";
 import { NEXT } from "./operations.ts";
@@ -53,4 +56,77 @@ Deno.test("a Kubernetes upgrade pulls the images of a rebooting machine when it 
   fixture.commandTimeoutMinutes = 20;
   await fixture.ctl(`cluster upgrade one --kubernetes ${NEXT.kubernetes}`);
   deepStrictEqual([...codes], [], fixture.site.timeline);
+});
+
+async function startWithoutWorker(): Promise<Fixture> {
+  const fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 0 });
+  fixture.commandTimeoutMinutes = 20;
+  await fixture.ctl("cluster set one --max-unavailable 2");
+  await fixture.ctl("machine out-of-service worker-2 --reason fan --power-off");
+  await fixture.wait(1);
+  return fixture;
+}
+
+Deno.test("upgrades finish without a worker that is out of service, and reach it afterwards", async () => {
+  await using fixture = await startWithoutWorker();
+  const codes = watchCalls(fixture);
+  await fixture.ctl(`cluster upgrade one --talos ${NEXT.talos}`);
+  await fixture.wait(0.5);
+  const talos = fixture.site.list(Rollout).find(({ spec }) => spec.change?.revision === NEXT.talos);
+  deepStrictEqual(talos?.spec.outcome, Outcome.PARTIAL);
+  await fixture.ctl(`cluster upgrade one --kubernetes ${NEXT.kubernetes}`);
+  const worker = fixture.machine("worker-2");
+  worker.switchOn();
+  await fixture.ctl("machine return-to-service worker-2 --no-wait");
+  await untilUpgraded(fixture, "worker-2");
+  await fixture.site.until(
+    "the worker has the new kubelet",
+    () => Object.values(worker.config?.images ?? {}).every((each) => each.endsWith(NEXT.kubernetes)),
+  );
+  deepStrictEqual([...codes], [], fixture.site.timeline);
+});
+
+fullTest("a CA rotation that waits for a machine out of service calls at its deadline", async () => {
+  await using fixture = await startWithoutWorker();
+  const { site } = fixture;
+  await fixture.ctl("cluster set one --progress-deadline 5m");
+  await fixture.ctl("cluster rotate one talos-ca --no-wait");
+  const isCalled = (): boolean => site.waitCodes.includes("ProgressDeadlineExceeded");
+  await site.until("a person is called", isCalled, 7 * MINUTE_MS);
+  await fixture.wait(0.5);
+  const { output } = await fixture.attempt("explain one");
+  match(output, /Action required.*CA rotation made no progress.*return-to-service/s);
+  fixture.machine("worker-2").switchOn();
+  await fixture.ctl("machine return-to-service worker-2 --no-wait");
+  await fixture.nextCall("configure");
+  await site.until("the call ends", () => !isCalled(), MINUTE_MS);
+});
+
+Deno.test("a pause after the drain of an upgrade uncordons the node, which is drained again later", async () => {
+  await using fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 0 });
+  const { site, world } = fixture;
+  let isPaused = false;
+  await site.stopServer();
+  site.wrapPorts = (ports) => ({
+    ...ports,
+    talos: {
+      ...ports.talos,
+      // The pause arrives during the installation, after which the upgrade cannot be canceled.
+      async replaceSystem(...args) {
+        const result = await ports.talos.replaceSystem(...args);
+        const isFirst = !isPaused && !fixture.machine(args[0].machineId).isControlPlane;
+        isPaused ||= isFirst;
+        if (isFirst) await site.user.pause();
+        return result;
+      },
+    },
+  });
+  await fixture.ctl(`cluster upgrade one --talos ${NEXT.talos} --no-wait`);
+  const worker = fixture.machine(await fixture.nextCall("install", "worker"));
+  const node = world.nodes.get(worker.id);
+  await site.until("the node is uncordoned", () => node?.isCordoned === false, 2 * MINUTE_MS);
+  await site.keeps("it does not reboot", () => worker.version !== NEXT.talos, 2 * MINUTE_MS);
+  await site.user.resume();
+  deepStrictEqual(await fixture.nextCall("cordon"), worker.hostname);
+  for (const name of ["worker-1", "worker-2"]) await untilUpgraded(fixture, name);
 });
