@@ -12,6 +12,7 @@
 import { basename, relative } from "node:path";
 import { licenseOf } from "./license.ts";
 import { noMessageMatching } from "./lint_messages.ts";
+import { listedState } from "./lint_state.ts";
 import { isTest, ROOT } from "./tree.ts";
 import { awaitedConfirmation, quotedCommand } from "./lint_commands.ts";
 
@@ -365,6 +366,12 @@ const plugin: Deno.lint.Plugin = {
     "function-declaration": { create: functionDeclaration },
     "function-length": { create: functionLength },
     "license-line": { create: licenseLine },
+    "listed-state": {
+      create: (context) => {
+        const [, path] = /^controllers\/(.*)/.exec(pathOf(context)) ?? [];
+        return path === undefined || isTestOrTool(context) ? {} : listedState(context, path);
+      },
+    },
     "module-docstring": { create: moduleDocstring },
     "no-console": { create: noConsole },
     "no-hierarchy": { create: noHierarchy },
