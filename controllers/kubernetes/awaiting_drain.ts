@@ -18,7 +18,6 @@ import {
 } from "../../proto/gen/batuta/disruption_pb.ts";
 import {
   MachineUpgradeSpec_Standing as UpgradeState,
-  MachineUpgradeSpec_Step as UpgradeStep,
 } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery.ts";
 import { isDetaching } from "../../resources/cluster/adoption.ts";
@@ -111,8 +110,8 @@ function listAwaitingDrain(state: StateView, cluster: string, nowMs: number): Se
   for (const { metadata: { id } } of configs) {
     if (!rebootFree.has(id)) purposes.set(id, Purpose.CONFIG);
   }
-  for (const { metadata, spec: { standing, step } } of upgrades) {
-    if (standing === UpgradeState.DUE || step === UpgradeStep.INSPECT) {
+  for (const { metadata, spec: { standing } } of upgrades) {
+    if (standing === UpgradeState.DUE) {
       purposes.set(metadata.id, Purpose.UPGRADE);
     }
   }

@@ -182,7 +182,7 @@ export function conditionOf(given: MachineStateFacts): MachineCondition {
 /** An upgrade has its first step already while it waits for the disruption budget. */
 function withoutQueued({ upgrade, activity }: MachineStateFacts): StageFacts["upgrade"] {
   const isQueued = activity?.waitsForBudget && upgrade?.spec.standing === Upgrade.UPGRADING &&
-    [UpgradeStep.INSPECT, UpgradeStep.DRAIN].includes(upgrade.spec.step);
+    upgrade.spec.step === UpgradeStep.DRAIN;
   return isQueued ? { ...upgrade, spec: { ...upgrade.spec, standing: Upgrade.DUE } } : upgrade;
 }
 

@@ -20,6 +20,7 @@ import { lockGuards } from "./lock_guards.ts";
 import type { Migration } from "./migration.ts";
 import { typedFields } from "./typed_fields.ts";
 import { typedWaits } from "./typed_waits.ts";
+import { unfinishedRollouts } from "./unfinished_rollouts.ts";
 import { notifications } from "./notifications.ts";
 import { rebootSlots } from "./reboot_slots.ts";
 import { stagedUpgrades } from "./staged_upgrades.ts";
@@ -44,6 +45,7 @@ const MIGRATIONS: readonly Migration[] = [
   outOfServiceStatuses,
   rolloutControls,
   typedWaits,
+  unfinishedRollouts,
   inactiveResources,
   wipeConsents,
 ];

@@ -31,7 +31,6 @@ export function upgradeReason(record: MachineUpgradeSpec): Reason | undefined {
       return standing === UpgradeState.DUE
         ? UpgradeReason.InstallerPullFailed(message)
         : storedReason(reasonCode || UpgradeReason.UpgradeNotPossible.code, message);
-    case Step.INSPECT:
     case Step.DRAIN:
       return RemovalReason.DrainTimedOut(message);
     case Step.PREPARE_ETCD:

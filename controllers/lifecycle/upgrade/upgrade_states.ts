@@ -51,17 +51,15 @@ const { NONE, INSPECT, DRAIN, PREPARE_ETCD, INSTALL, REBOOT, RETURN, RECOVER, RE
 /** From INSTALL on the disk may have changed: the upgrade cannot be canceled before the next boot. */
 const AFTER_BOOT = { booted: RECOVER, maintenanceUpgradeEnded: NONE };
 
-const DRAINING = { status: "draining the node", on: { drained: PREPARE_ETCD, canceled: RELEASE } };
-
 /** All steps but NONE hold the machine's rollout slot. */
 const STATES: Readonly<Record<Step, State>> = {
   [NONE]: {
     status: "",
     on: { slotAssigned: DRAIN, maintenanceUpgradeDue: INSTALL },
   },
-  // Only earlier releases have stored this step.
-  [INSPECT]: DRAINING,
-  [DRAIN]: DRAINING,
+  // A migration replaces this step.
+  [INSPECT]: { status: "", on: {} },
+  [DRAIN]: { status: "draining the node", on: { drained: PREPARE_ETCD, canceled: RELEASE } },
   [PREPARE_ETCD]: {
     status: "preparing to install Talos",
     on: { etcdCompatible: INSTALL, canceled: RELEASE },

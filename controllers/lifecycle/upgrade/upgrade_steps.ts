@@ -109,7 +109,6 @@ function stepOf(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecisio
     return { changes: {}, waiting: restoreHold, retryAfterMs: REQUEUE_MS };
   }
   switch (record.step) {
-    case Step.INSPECT:
     case Step.DRAIN:
       return drain(record, facts);
     case Step.PREPARE_ETCD:

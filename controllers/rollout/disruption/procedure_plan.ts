@@ -97,9 +97,7 @@ export function planDisruption(
   if (requestEnd !== undefined) return write(machine, stored, { ...requestEnd, retryAfterMs: 0 });
   const operations = listPendingOperations(machine, facts);
   const [first] = operations;
-  // Release 0.5.0 cordoned a canary, and drained it only in part.
-  const isOfCanary = stored.purpose === Purpose.CANARY && stored.step !== Step.UNCORDON;
-  if (first === undefined || isOfCanary) return planRelease(machine, stored, facts);
+  if (first === undefined) return planRelease(machine, stored, facts);
 
   const isOver = stored.step === Step.UNCORDON;
   // The budget slot ends with the uncordon. If that fails, the next operation may be the fix.

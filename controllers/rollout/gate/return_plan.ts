@@ -117,9 +117,8 @@ export function isGateOverdue(
   const { gate, preRebootBootId } = status.spec;
   const limitMs = live !== undefined && preRebootBootId === "" ? FAILED_MS : LOST_MS;
   const sinceMs = facts.nowMs - msSinceChange(status, facts);
-  // A failure that an older release has stored has no observation yet.
-  const mayHaveFailed = facts.observation === undefined || facts.observation.failure !== undefined;
-  return gate === GateState.LOST || countedMs(facts, sinceMs, mayHaveFailed) > limitMs;
+  const hasFailed = facts.observation?.failure !== undefined;
+  return gate === GateState.LOST || countedMs(facts, sinceMs, hasFailed) > limitMs;
 }
 
 /** Whether a change's reboot is still to come. Some machines keep their WireGuard key across one. */

@@ -57,9 +57,7 @@ export function planFailure(facts: GateFailureFacts): Plan<typeof HealthGateFail
   const failure = isCurrent ? observation.failure : undefined;
   if (failure === undefined) {
     if (current === undefined) return { kind: "destroy", reason: "the machine has not failed" };
-    // An older release has stored the failure, and the observer is about to take it over.
-    if (observation === undefined) return { ...write, spec: before };
-    if (applyingSha256 !== "" && runsAgain(before, observation)) {
+    if (applyingSha256 !== "" && observation && runsAgain(before, observation)) {
       return { kind: "destroy", reason: "the machine has recovered before its next change" };
     }
     // The start time and the suspects are kept, in case the machine fails again.

@@ -282,7 +282,6 @@ async function observeChanges(
       isProbeUncertain: probe && isOfHealthCheck(probe) &&
         await hasOtherChange(subject, change.baseline?.healthChecks, facts.reader),
       isPreparing: open.some(({ stage }) => stage === "preparing"),
-      gateFailure: facts.gateFailure?.spec,
       boot: facts.boot,
       session: facts.session,
       ...momentOf(ports.clock),

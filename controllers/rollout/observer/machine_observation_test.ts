@@ -181,12 +181,11 @@ Deno.test("a verdict counts only for its call, its boot and its session", async 
 Deno.test("a machine whose check keeps returning does not pass between two failures", async () => {
   const { world, configure, run, gateFailure } = start();
   configure("bad");
-  // Release 0.5.0 has stored only this.
-  world.put(HealthGateFailure, "w", {
-    configSha256: "bad",
-    evidence: Evidence.OUTCOME,
-    isIntermittent: true,
-    isOfCluster: true,
+  world.put(MachineObservation, "w", {
+    change: "bad",
+    slotNumber: SLOT.number,
+    phase: Phase.FAILED,
+    failure: { evidence: Evidence.OUTCOME, isIntermittent: true, isOfCluster: true },
   });
   strictEqual((await gateFailure())?.configSha256, "bad");
   strictEqual((await run(60))?.verdicts[0]?.isPassed, false);

@@ -20,7 +20,6 @@ import {
   regressions,
 } from "../../safety/evidence/checks.ts";
 import {
-  type HealthGateFailureSpec,
   HealthGateFailureSpec_Evidence as Evidence,
   HealthGateFailureSpecSchema,
 } from "../../../proto/gen/batuta/incident_pb.ts";
@@ -60,8 +59,6 @@ export interface ObservationFacts extends Moment {
   readonly isPreparing: boolean;
   readonly probe: Probe | undefined;
   readonly isProbeUncertain?: boolean | undefined;
-  /** The failure of a configuration, which an older release may have stored. */
-  readonly gateFailure: HealthGateFailureSpec | undefined;
   readonly boot: string;
   readonly session: string;
 }
@@ -92,7 +89,7 @@ export function hasOwnFailure(spec: Spec): boolean {
 }
 
 /** The stored observation. A new change gets its own evidence, but inherits a failed phase. */
-function withChange({ stored, change: next, gateFailure, nowMs }: ObservationFacts): Spec {
+function withChange({ stored, change: next, nowMs }: ObservationFacts): Spec {
   const { operation, change, stage, slotNumber, tolerated, baseline } = next;
   const subject = { operation, change, slotNumber, tolerated, baseline };
   const isSame = stored?.operation === operation && stored.change === change &&
@@ -107,9 +104,7 @@ function withChange({ stored, change: next, gateFailure, nowMs }: ObservationFac
     const earlierFlapping = stored.operation === operation ? stored.earlierFlapping : flapping;
     return { ...fresh, phase, since, failedChecks, reason, earlierFlapping };
   }
-  if (isAfterGate(stage)) return { ...fresh, phase: Phase.PASSED };
-  if (operation !== Operation.CONFIG || gateFailure?.configSha256 !== change) return fresh;
-  return withEvent(withFailure(fresh, { ...gateFailure, fault: "" }, nowMs), "failedInGate", nowMs);
+  return isAfterGate(stage) ? { ...fresh, phase: Phase.PASSED } : fresh;
 }
 
 /** The new change passes its own health gate, but a healthy moment does not end the earlier failure. */

@@ -38,9 +38,8 @@ function member(id: string, fields: Partial<Member> = {}): [string, Member] {
 }
 
 function entry(machine: string): WatchedMachine {
-  const changes = machine === machine.toUpperCase() ? CHANGES : [];
   const slot = { machine, since: { seconds: 10n } };
-  return create(WatchedMachineSchema, { slot, changes, configSha256: "1", boot: "1" });
+  return create(WatchedMachineSchema, { slot, changes: CHANGES, configSha256: "1", boot: "1" });
 }
 
 function failing(fault: string, boot = "1"): Partial<Member> {
@@ -131,7 +130,7 @@ Deno.test("a drain or a change without a patch on another machine explains a wor
 
 Deno.test("a machine leaves the sample when its baseline no longer describes it", () => {
   const sample = (fields: Partial<Member>, boot = "1") =>
-    updateSample([entry("B"), entry("x")], {
+    updateSample([entry("B")], {
       members: new Map([member("B", fields), member("x")]),
       boots: new Map([["B", boot]]),
       nowMs: 0,

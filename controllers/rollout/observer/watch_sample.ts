@@ -69,8 +69,7 @@ export function updateSample(
   stored: readonly WatchedMachine[],
   facts: SampleFacts,
 ): WatchedMachine[] {
-  // An older release has also stored unchanged machines.
-  const kept = stored.filter(({ changes }) => changes.length > 0).flatMap((entry) =>
+  const kept = stored.flatMap((entry) =>
     follow(entry, facts) ?? []
   );
   const rolling = [...new Set(facts.members.values().flatMap(({ changes }) => changes))];

@@ -55,7 +55,6 @@ export function advanceUpgrade(record: MachineRollout, facts: RecordFacts): Mach
           ? Phase.VERIFYING
           : Phase.QUEUED,
       );
-    case Step.INSPECT:
     case Step.DRAIN:
       return at(waitsForBudget(facts) ? Phase.QUEUED : Phase.APPLYING);
     case Step.RECOVER:

@@ -107,8 +107,7 @@ export function assignBudgetSlots(facts: BudgetFacts): BudgetDecision {
   }));
   // A result that is older than the return of a machine says nothing about that machine.
   const round = ended.length === 0 && current?.checkRound || String(nowMs);
-  // A canary has not been down.
-  const returned = ended.findLast(({ purpose }) => purpose !== Purpose.CANARY);
+  const returned = ended.at(-1);
   const suspect = returned?.machine ??
     (nowMs < instantMs(current?.lastMachineUntil) ? current?.lastMachine : undefined);
 

@@ -107,7 +107,7 @@ export async function withHealthChecks<T extends Observed>(
   }
   const set = await reader.find(MachineSetSlots, labels[LABEL_MACHINE_SET] ?? "");
   const holdsSlot = set?.spec.slots.some((slot) => slot.machine === id);
-  const keys = [...before.passed, ...before.unanswered, ...holdsSlot ? [] : before.broken];
+  const keys = [...before.passed, ...holdsSlot ? [] : before.broken];
   const after = {
     ...{ machine: id, cluster, before, boot },
     configuredMs: instantMs(

@@ -138,7 +138,7 @@ function ofUpgrade({ upgrade }: OperationFacts): PendingOperation[] {
   return [{
     purpose: Purpose.UPGRADE,
     operationId: upgradeIdOf(upgrade.spec),
-    hasStarted: step !== UpgradeStep.INSPECT && step !== UpgradeStep.DRAIN,
+    hasStarted: step !== UpgradeStep.DRAIN,
     isSent: step === UpgradeStep.RETURN || step === UpgradeStep.RECOVER,
   }];
 }

@@ -82,7 +82,7 @@ const CASES: Readonly<Record<string, readonly [Facts, string]>> = {
     forced: fakeResource(NodeForceDestroyRequest, "w", {}),
   }, "REMOVAL started sent"],
   "an upgrade that has not begun": [upgrade(UpgradeStep.NONE), ""],
-  "an upgrade before its drain": [upgrade(UpgradeStep.INSPECT), "UPGRADE"],
+  "an upgrade before its drain": [upgrade(UpgradeStep.DRAIN), "UPGRADE"],
   "an upgrade that has ended": [upgrade(UpgradeStep.RELEASE), ""],
   "a repair before its reboot": [repair("queued"), "REPAIR"],
   "a repair after its reboot": [repair("rebooted"), "REPAIR sent"],

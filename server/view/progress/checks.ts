@@ -62,7 +62,7 @@ function listIneffectiveChecks({ state, cluster: { metadata } }: ProgressFacts, 
   const before = [...changed, ...slots].findLast(({ machine }) => machine === id)?.baseline
     ?.healthChecks;
   if (before === undefined) return [];
-  const judged = [...before.passed, ...before.unanswered, ...before.broken];
+  const judged = [...before.passed, ...before.broken];
   return checks.flatMap((check) => {
     const [name, status] = [
       `health check ${check.name}`,
