@@ -15,9 +15,7 @@ import { NEXT } from "./operations.ts";
 function watchCalls({ site }: Fixture): Set<string> {
   const codes = new Set<string>();
   site.onStep.push(() => {
-    for (const { code, severity } of site.server?.waits ?? []) {
-      if (severity === "actionRequired") codes.add(code);
-    }
+    for (const { code } of site.callsForPerson) codes.add(code);
   });
   return codes;
 }

@@ -64,8 +64,9 @@ export class Advice {
     // The same answer as that of the CLI, at a small part of its cost.
     const staged = listResources(world.state, StagedUpgrade).filter(({ spec }) => !hasEnded(spec));
     const refs = staged.map(({ metadata }) => metadata);
-    const listed = await explainCluster(world.state, CLUSTER, world.nowMs, refs);
+    const listed = await explainCluster(world.state, CLUSTER, world.serverClock.nowMs(), refs);
     this.isCalled = listed.some(isCall);
+    for (const call of listed.filter(isCall)) site.judgeCall(call);
     this.#calledMs = this.isCalled ? Math.min(this.#calledMs, world.nowMs) : Infinity;
     const isHeld = this.liftsHolds && listed.some(({ code }) => HOLDS.includes(code));
     const isDue = world.nowMs - this.#calledMs >= this.#delayMs;

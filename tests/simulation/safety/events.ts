@@ -61,7 +61,8 @@ export async function startOperation(site: Site): Promise<void> {
   await user.run("resume --now", ["rollout", "resume", `${CLUSTER}/config`, "--now"]);
 }
 
-async function rotateCa({ world, user }: Site): Promise<void> {
+/** Rotates one of the two CAs. */
+export async function rotateCa({ world, user }: Site): Promise<void> {
   user.hasRotatedCa = true;
   const authority = world.chance.pick(["kubernetes-ca", "talos-ca"]);
   await user.run("rotate the CA", ["cluster", "rotate", CLUSTER, authority, "--no-wait"]);
@@ -176,6 +177,8 @@ export async function disturb(site: Site): Promise<void> {
     powerAtOnce,
     () => disturbEtcd(world),
     () => disturbEtcd(world),
+    // The oracle knows the windows only in real time.
+    () => world.profile.hasWindows || jumpClock(world),
     fault("slow calls", () => world.slowRate = chance.pick([0.1, 0.5])),
     fault("lost calls", () => world.lossRate = chance.pick([0.03, 0.15])),
   ])();
@@ -188,6 +191,12 @@ async function pauseRollout({ world, user }: Site): Promise<void> {
     await user.pauseRollout(name);
     if (user.holds.has(name)) return;
   }
+}
+
+function jumpClock(world: World): void {
+  const minutes = world.chance.pick([5, 45, 180]);
+  world.fault("clock jump", `${minutes} min`);
+  world.serverClock.jump(minutes * 60_000);
 }
 
 function disturbEtcd(world: World): void {

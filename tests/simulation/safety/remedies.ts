@@ -46,6 +46,7 @@ const STAGED_ATTEMPTS = 3;
 const FAILED_CHANGES = [
   "ChangeFailedOnCanary",
   "KubernetesUpgradeFailed",
+  "PatchSuspected",
   "RebootStalled",
   "StagedUpgradeStopped",
   "UpgradeNotPossible",

@@ -15,6 +15,7 @@ import type { SimulationResult } from "../simulation.ts";
 import { Advice } from "./advice.ts";
 import { createCluster } from "./cluster.ts";
 import { disturb, endFaults, startOperation, undoSomething } from "./events.ts";
+import { operateWithoutFaults } from "./faultless.ts";
 import { listUnfinished, listUnreverted } from "./progress.ts";
 
 import { EndlessRun, Site } from "./site.ts";
@@ -37,6 +38,9 @@ const ENDLESS_MS = 180 * MINUTE_MS;
 /** The steps become longer when nothing has changed for this long, because they only poll. */
 const IDLE_MS = 2 * MINUTE_MS;
 
+/** The share of the seeds in which nothing fails. */
+const FAULTLESS_SHARE = 0.1;
+
 /** More steps than all commands and the rest take together. */
 const SPARE_STEPS = 10_000;
 
@@ -57,8 +61,11 @@ export async function simulateSafety(seed: number, steps = 120): Promise<Simulat
       },
   });
   try {
-    await run.disturb(steps);
+    world.lagRate = chance.pick([0, 0, 0.1]);
+    if (chance.happens(FAULTLESS_SHARE)) await operateWithoutFaults(site, steps);
+    else await run.disturb(steps);
     await run.rest();
+    site.isFaultless = false;
     const lastOperation = world.problems.length === 0 ? world.profile.lastOperation : "none";
     if (lastOperation === "deletion") await deleteCluster(site, run.advice);
     if (lastOperation === "etcd restore") {
@@ -88,6 +95,7 @@ class Run {
     const { chance } = world;
     for (let step = 0; step < 6; step++) await this.#step(2 * STEP_MS);
     const rate = chance.pick([0.015, 0.03, 0.05]);
+    const crashRate = chance.pick([0, 0, 0.03]);
     let scenario: Commands | undefined;
 
     world.renameRate = chance.pick([0, 0.02, 0.1]);
@@ -109,6 +117,7 @@ class Run {
       // The moments between a check and its call matter most, and follow a change.
       const isBusy = world.nowMs - world.changedMs <= 2 * STEP_MS;
       if (chance.happens(isBusy ? 3 * rate : rate)) await disturb(this.#site);
+      if (chance.happens(crashRate)) this.#site.server?.crashAfter(chance.below(12));
       if (chance.happens(0.02)) world.lossRate = world.slowRate = 0;
       await this.#step();
     }
@@ -160,7 +169,7 @@ class Run {
   async describeEnd(): Promise<string> {
     const { world, server } = this.#site;
     if (server?.isDead !== false) return "";
-    const problems = await explainCluster(world.state, CLUSTER, world.nowMs);
+    const problems = await explainCluster(world.state, CLUSTER, world.serverClock.nowMs());
     return [
       ...server.waits.filter(({ code }) => code !== "NotApplicable")
         .map(({ controller, id, code, reason }) => `${controller} ${id}: ${code}: ${reason}`),

@@ -2,6 +2,7 @@
 
 /** Sequences in which features meet, and which independent draws would hardly ever produce. @module */
 
+import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { type Commands, waitUntil } from "./commands.ts";
 import { startOperation } from "./events.ts";
 import { drawCommand, drawRemoval, grow } from "./removals.ts";
@@ -28,6 +29,7 @@ export function drawScenario(site: Site): Commands {
     site.user.profile.hasRepair ? loseTunnel : drawRemoval,
     site.workloads ? stopDrain : drawRemoval,
     troubleEtcd,
+    replaceDuringReboot,
   ])(site);
 }
 
@@ -40,6 +42,22 @@ async function* loseTunnel(site: Site): Commands {
   world.fault("long tunnel cut", machine.id);
   machine.tunnelCutUntilMs = world.nowMs + ms;
   await waitUntil(site, ms + TIMEOUT_MS / 4);
+  yield;
+}
+
+/** A machine is replaced in its ordered reboot. That is no failure, so its successor joins first. */
+async function* replaceDuringReboot(site: Site): Commands {
+  const { world, user, membership } = site;
+  const machine = world.draw(user.staying(world.chance.happens(0.7)));
+  if (machine === undefined) return;
+  const voters = world.etcd.voters.length;
+  await user.request(machine, Purpose.REBOOT, false);
+  if (!await waitUntil(site, TIMEOUT_MS, () => !machine.isReachable)) return;
+  if (await membership.replace(machine) !== "done") return;
+  await waitUntil(site, REPAIR_MS, () => !machine.isMember);
+  if (!world.hasHadFault && world.etcd.voters.length < voters) {
+    world.violate("replacement", `${machine.id} has left etcd before its successor has a vote`);
+  }
   yield;
 }
 

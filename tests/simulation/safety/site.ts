@@ -50,6 +50,8 @@ export class Site implements AsyncDisposable {
   hooks: HookJobs | undefined;
   workloads: Workloads | undefined;
   stepsLeft = Infinity;
+  /** Nothing fails in this run, and no command needs a decision. */
+  isFaultless = false;
   readonly #oracle: Oracle;
   readonly #views: ViewOracle;
   #watch: AbortController | undefined;
@@ -70,6 +72,7 @@ export class Site implements AsyncDisposable {
     ];
     base.onStep.push(() => {
       this.user.observe();
+      for (const call of this.isFaultless ? base.callsForPerson : []) this.judgeCall(call);
       this.#oracle.observe(world.nowMs - (this.server?.startedMs ?? Infinity));
     });
   }
@@ -78,14 +81,19 @@ export class Site implements AsyncDisposable {
     return this.base.server;
   }
 
+  /** Judges a call for a person. */
+  judgeCall({ code, reason }: { readonly code: string; readonly reason: string }): void {
+    if (this.isFaultless) this.world.violate("false call", `${code}: ${reason}`);
+  }
+
   async step(ms = STEP_MS): Promise<void> {
     const { world, user, base } = this;
     if (--this.stepsLeft < 0) throw new EndlessRun("a command of the user never ends");
+    if (this.server?.isDead) await this.#loseMemory();
     if (this.#watch === undefined) {
       this.#watch = new AbortController();
       void this.ledger.watch(this.#watch.signal);
     }
-    if (this.server?.isDead) base.downtimeMs = world.chance.pick([0, 0, 10_000, 60_000]);
     if (user.profile.hasProvider) await runProvider(world, this.#oracle);
     if (user.profile.hasClass && !this.#findSpare()) world.addMachine(user.version);
     for (const machine of user.released) {
@@ -114,7 +122,7 @@ export class Site implements AsyncDisposable {
     for (;;) {
       const server = await this.client.connect();
       const { outcome, output } = await runCtl(
-        { services: server.services, clock: world.clock, step: () => this.step() },
+        { services: server.services, clock: world.serverClock, step: () => this.step() },
         args.map((word) => word === "FILE" && path || word),
         COMMAND_MS,
       );
@@ -143,6 +151,17 @@ export class Site implements AsyncDisposable {
       this.world.addMachine(this.user.version);
     while (!peekResource(this.world.state, MachineStatus, machine.id)) await this.step();
     return machine;
+  }
+
+  /** As a real server does, one that has crashed starts without the ephemeral resources. */
+  async #loseMemory(): Promise<void> {
+    const { world, base } = this;
+    base.downtimeMs = world.chance.pick([0, 0, 10_000, 60_000]);
+    await base.crash();
+    this.#watch?.abort();
+    this.#watch = undefined;
+    await world.restore(base.backUp());
+    await base.publishCatalogue();
   }
 
   /** Stops the server, and replaces its state. */

@@ -20,7 +20,7 @@ export class Admission {
   readonly #refusals: JoinRefusals;
 
   constructor(world: World) {
-    const { state, clock } = world;
+    const { state, serverClock: clock } = world;
     this.#world = world;
     this.#refusals = createJoinRefusals(state, clock);
     this.claimants = createClaimants({ state, clock, refusals: this.#refusals });

@@ -80,7 +80,7 @@ export function createApi(network: Network, ports: Ports, mayFail: () => void): 
     types: CATALOGUE,
     decompressor: createDecompressor(),
   };
-  const book = new ChangeHistory(state, world.clock, RETENTION_MS);
+  const book = new ChangeHistory(state, world.serverClock, RETENTION_MS);
   const policy = withRecording(createPolicy(base), { ...base, book });
   const parts = { ...base, policy, book };
   const sources: ConfigSources = { ...ports, patchText: ({ spec }) => spec.data };

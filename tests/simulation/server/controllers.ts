@@ -145,7 +145,7 @@ export function listRolloutControllers(
   const adapters = new Proxy(simulated, {
     // The settle time is no adapter, and keeps its default.
     get: (known, name) =>
-      name === "settleMs" ? undefined : Reflect.get(known, name) ?? { clock: world.clock },
+      name === "settleMs" ? undefined : Reflect.get(known, name) ?? { clock: world.serverClock },
   });
   return controllerCatalogue(adapters as Adapters).filter(({ name }) =>
     extra.some((start) => name.startsWith(start)) ||

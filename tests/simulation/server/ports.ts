@@ -3,7 +3,6 @@
 /** The ports of one server process, and the Talos API of the simulated machines. @module */
 
 import { NO_TIME } from "../world/config_effects.ts";
-import { startedNow } from "../../../lib/base/testing_clock.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import type { ConfigPort } from "../../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
 import { talosMinor } from "../../../lib/lang/version.ts";
@@ -53,7 +52,7 @@ export function createPorts(network: Network): Ports {
     kubernetes: kubernetesPort(network),
     ...restorePorts(network),
     installImages: INSTALL_IMAGES,
-    clock: startedNow(network.world.clock),
+    clock: network.world.serverClock.startProcess(),
   };
 }
 

@@ -63,7 +63,7 @@ export class Server {
     ) => Controller[],
     wrapApiPorts: (ports: Ports) => Ports = (ports) => ports,
   ) {
-    const { clock, chance } = world;
+    const { serverClock: clock, chance } = world;
     this.#world = world;
     this.startedMs = world.nowMs;
     this.adapters = new Adapters(world);
@@ -95,6 +95,13 @@ export class Server {
     });
     this.#runtime = startRuntime({
       state,
+      // A busy server starts some reconciles late. The delay precedes all their reads.
+      tracer: {
+        span: (name, _attributes, work) =>
+          name === "reconcile" && world.lagRate > 0 && chance.happens(world.lagRate)
+            ? clock.sleep(1, this.#life.signal).then(work)
+            : work(),
+      },
       controllers: [...listControllers(state, ports, this.api, network), this.#syncGit()],
       reconcilers: [
         this.adapters.admission.claimants,
@@ -117,7 +124,7 @@ export class Server {
   #syncGit(): Controller {
     const world = this.#world;
     return gitSourceStatusController({
-      clock: world.clock,
+      clock: world.serverClock,
       state: world.state,
       changes: this.api.changePort,
       requests: this.syncRequests,

@@ -102,6 +102,11 @@ export class RolloutSite implements AsyncDisposable {
     return this.server?.waits.map(({ code }) => code) ?? [];
   }
 
+  /** The waits that call for a person. */
+  get callsForPerson(): ItemWait[] {
+    return this.#listWaits().filter(({ severity }) => severity === "actionRequired");
+  }
+
   /** The calls, faults, commands and new waits so far, and the present waits. */
   get timeline(): string {
     const waits = this.#listWaits().map((wait) => withShortIds(describeWait(wait)));
@@ -121,12 +126,17 @@ export class RolloutSite implements AsyncDisposable {
     await this.user.put(FeaturesConfig, "features", { spec: {} });
   }
 
+  /** Ends the server, which starts again after its downtime. */
+  async crash(): Promise<void> {
+    this.world.fault("the server crashes");
+    await this.stopServer();
+    this.#restartMs = this.world.nowMs + this.downtimeMs;
+  }
+
   async step(ms = this.stepMs): Promise<void> {
     const { world } = this;
     if (this.server?.isDead) {
-      world.fault("the server crashes");
-      await this.stopServer();
-      this.#restartMs = world.nowMs + this.downtimeMs;
+      await this.crash();
       if (this.losesEphemeralResources) {
         await world.restore(this.backUp());
         await this.user.put(FeaturesConfig, "features", { spec: {} });
@@ -194,7 +204,7 @@ export class RolloutSite implements AsyncDisposable {
   async restore(backup: readonly RawResource[]): Promise<void> {
     await this.stopServer();
     await this.world.restore(backup);
-    await beginRestoreChecks(this.world.state, this.world.nowMs);
+    await beginRestoreChecks(this.world.state, this.world.serverClock.nowMs());
   }
 
   /** The outcome of a seeded run. */

@@ -17,6 +17,7 @@ import * as L from "../../../resources/labels.ts";
 import { Chance } from "../chance.ts";
 import { Etcd } from "./etcd.ts";
 import { VirtualClock } from "../virtual_clock.ts";
+import { ServerClock } from "./server_clock.ts";
 import { sandboxError } from "../../../lab/kubernetes/containerd.ts";
 import { BarePodTable } from "../../../lab/kubernetes/bare_pods.ts";
 import { Machine, mediaFor, withShortIds } from "./machine.ts";
@@ -63,7 +64,8 @@ export interface EtcdBackup extends StoredBackup {
 /** The state of one run. */
 export class World {
   readonly clock = new VirtualClock();
-  state: StateCore = createState({ store: openMemoryStore(), clock: this.clock }, []);
+  readonly serverClock = new ServerClock(this.clock);
+  state: StateCore = createState({ store: openMemoryStore(), clock: this.serverClock }, []);
   readonly chance: Chance;
   /** The newest etcd of each cluster. */
   readonly etcds = new Map<string, Etcd>();
@@ -96,6 +98,8 @@ export class World {
   lossRate = 0;
   /** The probability that a call takes seconds. */
   slowRate = 0;
+  /** The probability that a reconcile starts a step late. */
+  lagRate = 0;
   /** The probability that a new machine reboots in a step. */
   renameRate = 0;
   /** When the server or the user last changed something. */
@@ -178,7 +182,7 @@ export class World {
     await this.state.close();
     for (const machine of this.machines) machine.claimedSinceMs = undefined;
     const stored = backup.filter(({ metadata }) => metadata.type !== TalosSessionStatus.type);
-    this.state = createState({ store: openMemoryStore(), clock: this.clock }, stored);
+    this.state = createState({ store: openMemoryStore(), clock: this.serverClock }, stored);
   }
 
   /** Boots a machine that can install this Talos version. */
