@@ -29,7 +29,8 @@ import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { type Secured, startSecured } from "../support/secured_server.ts";
 
 const KEY = new TextEncoder().encode("batuta-state-of-a-released-main!");
-const PORTS = { join: 24_001, tunnel: 24_002, factory: 24_003, healthChecks: 24_011 };
+/** The ports in the configurations of the recorded machines. */
+export const PORTS = { join: 24_001, tunnel: 24_002, factory: 24_003, healthChecks: 24_011 };
 
 /** The machines that the recordings of 0.5.0 and 0.6.0 describe. */
 const MACHINES = {
@@ -39,10 +40,12 @@ const MACHINES = {
   queuedWorker: "d9c33bc7-618e-4112-ac4a-11da48bc3593",
 };
 
-async function startServerOn(
+/** Starts this server on a copy of a recorded state. */
+export async function startServerOn(
   cleanup: AsyncDisposableStack,
   folder: string,
   home: string,
+  joinScheme: "grpc" | "https" = "grpc",
 ): Promise<Secured> {
   await Deno.writeFile(`${home}/state.sqlite`, await Deno.readFile(`${folder}/state.sqlite`));
   await Deno.writeTextFile(`${home}/key`, KEY.toBase64(), { mode: 0o600 });
@@ -50,7 +53,7 @@ async function startServerOn(
   return cleanup.use(
     await startSecured({
       ...recorded,
-      machineApiAdvertisedUrl: `grpc://127.0.0.1:${PORTS.join}`,
+      machineApiAdvertisedUrl: `${joinScheme}://127.0.0.1:${PORTS.join}`,
       kubernetesReleases: { discover: false },
       siderolink: { ...recorded.siderolink, bindAddress: `127.0.0.1:${PORTS.join}` },
       wireguard: {
@@ -66,7 +69,8 @@ async function startServerOn(
   );
 }
 
-function readMemory(folder: string): ReturnType<typeof decodeMemory> {
+/** The recorded disks and etcd members. */
+export function readMemory(folder: string): ReturnType<typeof decodeMemory> {
   return decodeMemory(Deno.readTextFileSync(`${folder}/extra/lab-machines.json`));
 }
 
