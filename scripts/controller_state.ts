@@ -33,7 +33,7 @@ export const CONTROLLER_STATE: Readonly<Record<string, Readonly<Record<string, s
     "#dueSinceMs": "Alerts that wait to be sent together wait again.",
   },
   "fleet/notifications/target_status.ts": {
-    memory: "Each target gets a new planner, and the pause between its deliveries starts again.",
+    memory: "Each target gets a new planner. A message that was delivered and is still in its outbox is sent again.",
     "[observedMs, resyncedMs]": "No alert ends until the machines have been observed again.",
   },
   "fleet/staged_upgrades/check_runs.ts": { runs: "The health checks run again, and the next step waits for them." },

@@ -23,7 +23,8 @@ function startsEmpty(value: Node | null): boolean {
 
 function outlivesReconcile({ parent }: Deno.lint.VariableDeclaration): boolean {
   if (parent.type === "Program" || parent.type === "ExportNamedDeclaration") return true;
-  const owner = parent.type === "BlockStatement" ? parent.parent : undefined;
+  // The declared types of a block's parent lack functions.
+  const owner = parent.type === "BlockStatement" ? parent.parent as Node : undefined;
   return owner?.type === "FunctionDeclaration" && FACTORY.test(owner.id?.name ?? "");
 }
 

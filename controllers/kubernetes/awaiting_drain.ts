@@ -16,9 +16,7 @@ import {
   DisruptionPurpose as Purpose,
   MachineDisruptionSpec_Step as Step,
 } from "../../proto/gen/batuta/disruption_pb.ts";
-import {
-  MachineUpgradeSpec_Standing as UpgradeState,
-} from "../../proto/gen/batuta/upgrade_pb.ts";
+import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery.ts";
 import { isDetaching } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";

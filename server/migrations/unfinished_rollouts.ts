@@ -68,7 +68,10 @@ function withAnswers(slot: MachineSlot): MachineSlot {
   const checks = baseline?.healthChecks;
   if (!baseline || !checks?.unanswered.length) return slot;
   const broken = [...checks.broken, ...checks.unanswered];
-  return { ...slot, baseline: { ...baseline, healthChecks: { ...checks, broken, unanswered: [] } } };
+  return {
+    ...slot,
+    baseline: { ...baseline, healthChecks: { ...checks, broken, unanswered: [] } },
+  };
 }
 
 /** A failure in the health gate had no observation, which is now its source. */
@@ -81,7 +84,8 @@ async function observeFailures(state: StateCore): Promise<number> {
     const spec = {
       operation: Operation.CONFIG,
       change: failure.configSha256,
-      slotNumber: slots?.find(({ machine, purpose }) => machine === id && purpose === "")?.number,
+      slotNumber: slots?.find(({ machine, purpose }) => machine === id && purpose === "")?.number ??
+        0n,
       phase: Phase.FAILED,
       since: failure.detected,
       failure: { ...failure, log: [], errorLine: "", patches: [] },

@@ -29,8 +29,14 @@ import { countChanges } from "./released_server.ts";
 
 const STORAGE_PORT = 24_013;
 
-const EDGE_WORKERS = ["cbaa8904-da64-4ca0-abdc-6e185ed230f6", "d9c33bc7-618e-4112-ac4a-11da48bc3593"];
-const FLEET_WORKERS = ["ce271307-2791-406f-a42f-4f4d3695e308", "f6c54098-d9b0-4161-a3af-ab6aa763269d"];
+const EDGE_WORKERS = [
+  "cbaa8904-da64-4ca0-abdc-6e185ed230f6",
+  "d9c33bc7-618e-4112-ac4a-11da48bc3593",
+];
+const FLEET_WORKERS = [
+  "ce271307-2791-406f-a42f-4f4d3695e308",
+  "f6c54098-d9b0-4161-a3af-ab6aa763269d",
+];
 const DEPOT_WORKER = "33f42461-369a-44d2-a261-eb8c1c9ccd37";
 const LEAVING_WORKER = "51b27949-f022-41a3-adcb-152b1a92aa56";
 
@@ -134,7 +140,11 @@ async function main([folder = ""]: string[]): Promise<void> {
 
   passing.add("/depot");
   const depot = machines.find(({ uuid }) => uuid === DEPOT_WORKER);
-  await within(DEADLINE_MS, "the patch goes on", () => Promise.resolve(depot && describeChanges(depot) !== ""));
+  await within(
+    DEADLINE_MS,
+    "the patch goes on",
+    () => depot !== undefined && describeChanges(depot) !== "",
+  );
   await ctl("rollout status depot");
   expectOnly([DEPOT_WORKER], "1 configurations");
   const patches = (await findResources(state, ConfigPatch)).map(({ metadata }) => metadata.id);

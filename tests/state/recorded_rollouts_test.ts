@@ -28,7 +28,12 @@ for (const release of ["0.4.0", "0.5.0", "0.6.0"] as const) {
     release,
     "sqlite",
     (recording, t) =>
-      runInNamespace(t, "tests/state/recorded_rollouts_run.ts", release, fileURLToPath(recording.url("."))),
+      runInNamespace(
+        t,
+        "tests/state/recorded_rollouts_run.ts",
+        release,
+        fileURLToPath(recording.url(".")),
+      ),
   );
 }
 

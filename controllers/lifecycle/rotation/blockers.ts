@@ -160,8 +160,11 @@ function whyBehind(
     if (absence !== undefined) {
       return about(OperationReason.CARotationBlocked(absence), [metadata.id]);
     }
-    const isRebooting = status && !status.spec.isRemoved && whyDown(status.spec, nowMs) === "ordered";
-    return isRebooting ? pending("is rebooting") : blocked("is disconnected: bring it back, or remove it from the cluster and release it");
+    const isRebooting = status && !status.spec.isRemoved &&
+      whyDown(status.spec, nowMs) === "ordered";
+    return isRebooting
+      ? pending("is rebooting")
+      : blocked("is disconnected: bring it back, or remove it from the cluster and release it");
   }
   // A leaving machine gets no new configuration, and its reset needs credentials that it trusts.
   if (metadata.phase !== "running" || applied?.spec.removal) {

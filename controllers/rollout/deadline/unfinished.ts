@@ -23,7 +23,11 @@ import {
 } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
-import { isPlannedAbsence, memberStateOf, staysInCluster } from "../../../resources/cluster/member_state.ts";
+import {
+  isPlannedAbsence,
+  memberStateOf,
+  staysInCluster,
+} from "../../../resources/cluster/member_state.ts";
 import type { RolloutKind } from "../../../resources/cluster/operation_kinds.ts";
 import { manifestStepOf } from "../../../resources/kubernetes/manifest_step.ts";
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";

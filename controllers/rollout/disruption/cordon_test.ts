@@ -182,7 +182,11 @@ Deno.test("a lock stops the evictions of a drain that waits for a replica", asyn
 
 Deno.test("a canary is not cordoned, and loses a cordon that is left over", async () => {
   const { world, calls, run, change, hasSlot } = start();
-  world.put(MachineDisruption, "w", { purpose: Purpose.CONFIG, step: Step.UNCORDON, cordoned: true });
+  world.put(MachineDisruption, "w", {
+    purpose: Purpose.CONFIG,
+    step: Step.UNCORDON,
+    cordoned: true,
+  });
   world.isCordoned = true;
   change("canary/1");
   strictEqual(await run(15), undefined);

@@ -16,7 +16,12 @@
 
 import { create } from "@bufbuild/protobuf";
 import { countedMs } from "../../../lib/base/listening.ts";
-import { findStoppingHold, mustGiveWay, mustReleaseRemoval, mustRequeueUpgrade } from "./held_operation.ts";
+import {
+  findStoppingHold,
+  mustGiveWay,
+  mustReleaseRemoval,
+  mustRequeueUpgrade,
+} from "./held_operation.ts";
 import type { Plan, Write } from "../../../lib/cosi/plan.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {

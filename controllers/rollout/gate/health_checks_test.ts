@@ -18,7 +18,10 @@ import { fakeComponents } from "../../safety/evidence/testing.ts";
 import { SUSPECT_MS } from "../../safety/timers.ts";
 import { type HealthPorts, observe } from "./gate.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineRollout_Phase as Phase, RolloutChange_Kind as Kind } from "../../../proto/gen/batuta/rollout_record_pb.ts";
+import {
+  MachineRollout_Phase as Phase,
+  RolloutChange_Kind as Kind,
+} from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 import { createBaselineReader, createStabilityCheck } from "./preflight.ts";

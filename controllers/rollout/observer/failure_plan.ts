@@ -63,7 +63,8 @@ export function planFailure(facts: GateFailureFacts): Plan<typeof HealthGateFail
     // The start time and the suspects are kept, in case the machine fails again.
     return { ...write, spec: { ...before, configSha256: "" } };
   }
-  const { evidence, component, summary, detail, isIntermittent, isOfCluster, isUncertain } = failure;
+  const { evidence, component, summary, detail, isIntermittent, isOfCluster, isUncertain } =
+    failure;
   const now = timestampFromMs(facts.nowMs);
   const predatesPatches = beganInEarlierChange(failure, facts) || beganBeforeChange(failure, facts);
   const isNew = before.configSha256 !== sha256 || before.predatesPatches !== predatesPatches;

@@ -174,7 +174,13 @@ export function machineObservationController(ports: ObserverPorts): Controller {
       const spec = nextObservation(found.observed);
       const retryAfterMs = nextPollMs(spec, found.observed, found.facts);
       const rename = findRename(spec);
-      return { kind: "write", labels, spec, ...rename && { waiting: RolloutReason.NodeRenamed(rename.before, rename.now) }, ...Number.isFinite(retryAfterMs) && { retryAfterMs } };
+      return {
+        kind: "write",
+        labels,
+        spec,
+        ...rename && { waiting: RolloutReason.NodeRenamed(rename.before, rename.now) },
+        ...Number.isFinite(retryAfterMs) && { retryAfterMs },
+      };
     },
   });
 }

@@ -84,7 +84,10 @@ Deno.test("a machine is rolled back only if its own components fail, and no othe
     "an application": [{ B: failing("pods/shop"), x: {} }, "SUSPECTED B"],
     "a DaemonSet": [{ B: failing("daemon-sets/cni"), x: {} }, "SUSPECTED B"],
     "a health check": [{ B: failing("health-checks/a") }, "SUSPECTED B"],
-    "a health check beside a lost machine": [{ B: failing("health-checks/a"), x: { silentSinceMs: 50_000 } }, "SUSPECTED B"],
+    "a health check beside a lost machine": [{
+      B: failing("health-checks/a"),
+      x: { silentSinceMs: 50_000 },
+    }, "SUSPECTED B"],
     "a full disk": [{ B: failing("pressure/DiskPressure") }, "SUSPECTED B"],
     "an application during a drain": [{ B: failing("pods/shop"), x: { isDisrupted: true } }, ""],
     "a timeout": [{ B: failing("") }, ""],

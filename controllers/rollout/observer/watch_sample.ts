@@ -69,9 +69,7 @@ export function updateSample(
   stored: readonly WatchedMachine[],
   facts: SampleFacts,
 ): WatchedMachine[] {
-  const kept = stored.flatMap((entry) =>
-    follow(entry, facts) ?? []
-  );
+  const kept = stored.flatMap((entry) => follow(entry, facts) ?? []);
   const rolling = [...new Set(facts.members.values().flatMap(({ changes }) => changes))];
   const until = timestampFromMs(facts.nowMs + WATCH_MS);
   return withNewChanges(kept, facts)

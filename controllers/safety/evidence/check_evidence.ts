@@ -22,12 +22,7 @@ import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
-import {
-  type AnsweredCheck,
-  baselineOfChecks,
-  changeMsOf,
-  judgeChecks,
-} from "./check_outcomes.ts";
+import { type AnsweredCheck, baselineOfChecks, changeMsOf, judgeChecks } from "./check_outcomes.ts";
 import { type HealthCheck, keyOfCheck, listHealthChecks } from "./check_syntax.ts";
 import type { Evidence, Observation } from "./checks.ts";
 import { hashOtherMachines, hasOtherChange, OTHER_CHANGE_SOURCES } from "./other_changes.ts";

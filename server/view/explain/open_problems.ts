@@ -27,7 +27,13 @@ import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
 import type { Row } from "../fleet/row.ts";
 import type { Fleet, Lease } from "../fleet/table.ts";
-import { findingOf, findingOfQuorum, findingOfRestore, findingOfWait, type FindingReader } from "./findings.ts";
+import {
+  findingOf,
+  findingOfQuorum,
+  findingOfRestore,
+  findingOfWait,
+  type FindingReader,
+} from "./findings.ts";
 import { listLeadingCauses } from "./diagnosis.ts";
 import type { Cause } from "./explanation.ts";
 import { isFault, isSummary, rank } from "./problems.ts";

@@ -39,7 +39,8 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   },
   kubernetes: {
     line: "cluster upgrade one --kubernetes 1.35.1",
-    goal: ({ config }) => Object.values(config?.images ?? {}).every((each) => each.endsWith("1.35.1")),
+    goal: ({ config }) =>
+      Object.values(config?.images ?? {}).every((each) => each.endsWith("1.35.1")),
   },
   reboot: { line: "cluster reboot one", reboots: /./ },
   rebootWorker: { line: "machine reboot worker-1", reboots: /worker-1/ },
@@ -67,4 +68,3 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
       config?.talosTrust.trusts.includes(first?.talosTrust.issuer ?? "") === false,
   },
 };
-

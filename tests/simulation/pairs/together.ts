@@ -12,9 +12,11 @@ import { type Operation, OPERATIONS } from "./operations.ts";
 const QUIET_MS = 2 * MINUTE_MS;
 
 /** Every ordered pair of different operations. */
-export const PAIRS: readonly (readonly string[])[] = Object.keys(OPERATIONS).flatMap((first, _, all) =>
-  all.filter((next) => next !== first).map((next) => [first, next])
-);
+export const PAIRS: readonly (readonly string[])[] = Object.keys(OPERATIONS).flatMap((
+  first,
+  _,
+  all,
+) => all.filter((next) => next !== first).map((next) => [first, next]));
 
 /** Registers a test in which each operation starts this many seconds after the one before it. */
 export function testTogether(names: readonly string[], seconds: number): void {
@@ -36,7 +38,8 @@ export function testTogether(names: readonly string[], seconds: number): void {
     for (const [machine, before] of boots) {
       const { hostname } = machine;
       const isInstalled = hostname.startsWith("spare") || site.calls.to(machine, "wipe").length > 0;
-      const most = accepted.filter(({ reboots }) => reboots?.test(hostname)).length + Number(isInstalled);
+      const most = accepted.filter(({ reboots }) => reboots?.test(hostname)).length +
+        Number(isInstalled);
       site.expect(`${hostname} reboots at most ${most} times`, machine.boots - before <= most);
     }
   });

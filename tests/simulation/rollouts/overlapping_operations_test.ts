@@ -79,26 +79,30 @@ Deno.test("upgrades finish without a worker that is out of service, and reach it
   await untilUpgraded(fixture, "worker-2");
   await fixture.site.until(
     "the worker has the new kubelet",
-    () => Object.values(worker.config?.images ?? {}).every((each) => each.endsWith(NEXT.kubernetes)),
+    () =>
+      Object.values(worker.config?.images ?? {}).every((each) => each.endsWith(NEXT.kubernetes)),
   );
   deepStrictEqual([...codes], [], fixture.site.timeline);
 });
 
-fullTest("a CA rotation that waits for a machine out of service calls at its deadline", async () => {
-  await using fixture = await startWithoutWorker();
-  const { site } = fixture;
-  await fixture.ctl("cluster set one --progress-deadline 5m");
-  await fixture.ctl("cluster rotate one talos-ca --no-wait");
-  const isCalled = (): boolean => site.waitCodes.includes("ProgressDeadlineExceeded");
-  await site.until("a person is called", isCalled, 7 * MINUTE_MS);
-  await fixture.wait(0.5);
-  const { output } = await fixture.attempt("explain one");
-  match(output, /Action required.*CA rotation made no progress.*return-to-service/s);
-  fixture.machine("worker-2").switchOn();
-  await fixture.ctl("machine return-to-service worker-2 --no-wait");
-  await fixture.nextCall("configure");
-  await site.until("the call ends", () => !isCalled(), MINUTE_MS);
-});
+fullTest(
+  "a CA rotation that waits for a machine out of service calls at its deadline",
+  async () => {
+    await using fixture = await startWithoutWorker();
+    const { site } = fixture;
+    await fixture.ctl("cluster set one --progress-deadline 5m");
+    await fixture.ctl("cluster rotate one talos-ca --no-wait");
+    const isCalled = (): boolean => site.waitCodes.includes("ProgressDeadlineExceeded");
+    await site.until("a person is called", isCalled, 7 * MINUTE_MS);
+    await fixture.wait(0.5);
+    const { output } = await fixture.attempt("explain one");
+    match(output, /Action required.*CA rotation made no progress.*return-to-service/s);
+    fixture.machine("worker-2").switchOn();
+    await fixture.ctl("machine return-to-service worker-2 --no-wait");
+    await fixture.nextCall("configure");
+    await site.until("the call ends", () => !isCalled(), MINUTE_MS);
+  },
+);
 
 Deno.test("a pause after the drain of an upgrade uncordons the node, which is drained again later", async () => {
   await using fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 0 });
