@@ -34,7 +34,7 @@ export function describeUpgrade(spec: MachineUpgradeSpec): string {
   return failure || error || [status, blocker].filter((text) => text !== "").join(": ");
 }
 
-/** Whether upgrades continue without a machine of this standing. */
+/** Whether upgrades continue without a machine in this state. */
 export function isLeftOut(standing: UpgradeState): boolean {
   return [UpgradeState.NEW, UpgradeState.LOCKED, UpgradeState.OUT_OF_SERVICE].includes(standing);
 }
