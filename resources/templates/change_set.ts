@@ -25,9 +25,10 @@ import {
   typeOf,
 } from "./existing.ts";
 import { type Fault, faultError } from "./faults.ts";
-import { extensionsIdOf, hasGeneratedId, targetOf } from "./ids.ts";
+import { extensionsIdOf, targetOf, withoutWeight } from "./ids.ts";
 import type { RenderedTemplate } from "./load.ts";
 import { mergeMetadata, pick, updateOf } from "./merge.ts";
+import { withStoredPatchIds } from "./patch_ids.ts";
 import {
   entriesOf,
   isHandMade,
@@ -56,6 +57,8 @@ export interface Wipe {
 /** The result of comparing a template with the server. */
 export interface ChangeSet {
   readonly cluster: string;
+  /** The resources of the template, with the IDs that they have in this cluster. */
+  readonly resources: readonly RenderedResource[];
   /** In the order in which they must be written. */
   readonly changes: readonly TemplateChange[];
   /** Whether the cluster matches the template. The record and the secrets may still need a write. */
@@ -92,7 +95,7 @@ function setKeyOf({ labels }: Metadata): string {
 
 /** Identifies a patch or a manifest at any position of its list. */
 function unpositionedKeyOf({ type, id }: Ref): string {
-  return keyOf({ type, id: id.replace(/^\d+/, "") });
+  return keyOf({ type, id: withoutWeight(id) });
 }
 
 /** Hands a machine's resource back to its users. Deleting it would reinstall the machine. */
@@ -128,7 +131,9 @@ class Comparison {
     this.record = storedRecord(existing);
     this.#renumbered = new Map(
       [...existing.values()].map(({ metadata }) => metadata)
-        .filter((metadata) => hasGeneratedId(metadata) && !this.#wanted.has(keyOf(metadata)))
+        .filter(({ type }) => type === ConfigPatch.type || type === KubernetesManifestGroup.type)
+        .filter((each) => !isHandMade(each, this.record) && !this.#wanted.has(keyOf(each)))
+        .filter(({ id }) => withoutWeight(id) !== id)
         .map((metadata) => [unpositionedKeyOf(metadata), metadata]),
     );
   }
@@ -331,8 +336,9 @@ export function planSync(
   existing: Existing,
   options: SyncOptions = {},
 ): ChangeSet {
-  const { cluster, resources } = template;
-  const comparison = new Comparison(template, existing);
+  const { cluster } = template;
+  const resources = withStoredPatchIds(cluster, template.resources, existing);
+  const comparison = new Comparison({ ...template, resources }, existing);
   comparison.removeMembers();
   for (const resource of resources) comparison.write(resource, options);
   comparison.checkControlPlane();
@@ -353,6 +359,7 @@ export function planSync(
   const waitsFor = new Map(deferred.flatMap(({ after }) => after).map((one) => [keyOf(one), one]));
   return {
     cluster,
+    resources,
     changes: [
       ...sorted.filter((change) => rankOf(change, moved) < patchRank),
       ...secretWrites(template),

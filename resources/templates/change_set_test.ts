@@ -165,7 +165,7 @@ Deno.test("a sync that stops after any write loses track of no patch", async () 
   }
 });
 
-Deno.test("renumbered patches change together and stay disabled; manifests move first", async () => {
+Deno.test("a moved patch changes in one step and stays disabled; manifests move first", async () => {
   const text = (...names: string[]) =>
     withPatches(...names.map((name) => `name: ${name}`)).replace(
       "patches:",
@@ -173,17 +173,18 @@ Deno.test("renumbered patches change together and stay disabled; manifests move 
         names.map((name) => `{name: ${name}, mode: one-time, inline: []}`)
       }]\npatches:`,
     );
-  const state = await synced(text("a"));
-  edit(state, ConfigPatch, "200-cluster-c-a", { labels: { [LABEL_DISABLED]: "" } });
-  deepStrictEqual(lines(await state.sync(text("new", "a"))), [
-    "create ConfigPatch 200-cluster-c-new",
-    "create ConfigPatch 201-cluster-c-a",
-    "delete ConfigPatch 200-cluster-c-a",
-    "create KubernetesManifestGroup 200-cluster-c-new",
+  const state = await synced(text("a", "b"));
+  edit(state, ConfigPatch, "201-cluster-c-b", { labels: { [LABEL_DISABLED]: "" } });
+  deepStrictEqual(lines(await state.sync(text("b", "a"))), [
+    "create ClusterTemplateRecord c",
+    "create ConfigPatch 199.5-cluster-c-b",
+    "delete ConfigPatch 201-cluster-c-b",
+    "create KubernetesManifestGroup 200-cluster-c-b",
     "create KubernetesManifestGroup 201-cluster-c-a",
     "delete KubernetesManifestGroup 200-cluster-c-a",
+    "delete KubernetesManifestGroup 201-cluster-c-b",
   ]);
-  ok(LABEL_DISABLED in stored(state, ConfigPatch, "201-cluster-c-a").metadata.labels);
+  ok(LABEL_DISABLED in stored(state, ConfigPatch, "199.5-cluster-c-b").metadata.labels);
 });
 
 Deno.test("renaming a set moves its workers before the old set and its patches go", async () => {

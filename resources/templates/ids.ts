@@ -53,9 +53,19 @@ export function unweightedIdOf(labels: Pairs, name: string): string {
   return `${prefix}${targetOf(labels)}-${name}`;
 }
 
+/** Puts a weight in front of an ID, so that the IDs sort as their weights do. */
+export function withWeight(weight: number, id: string): string {
+  return `${String(weight).replace(/^\d+/, (digits) => digits.padStart(3, "0"))}-${id}`;
+}
+
+/** An ID without the weight at its start. */
+export function withoutWeight(id: string): string {
+  return id.replace(/^\d+(?:\.\d+)?-/, "");
+}
+
 /** The ID of a patch or a manifest. */
 export function weightedIdOf(weight: number, labels: Pairs, name: string): string {
-  return `${String(weight).padStart(3, "0")}-${unweightedIdOf(labels, name)}`;
+  return withWeight(weight, unweightedIdOf(labels, name));
 }
 
 /** Whether the ID of a patch, a manifest or a health check shows that a template created it. */

@@ -65,6 +65,8 @@ export interface RenderedResource extends ResourceDraft {
   readonly source: Location;
   /** The annotations that a sync removes even if a user set them, because of `locked: false`. */
   readonly clears?: readonly string[];
+  /** A patch whose ID follows from its position. A sync may choose another weight. */
+  readonly isPositioned?: boolean;
 }
 
 /** The weight of the first item of a list. Patches of one scope apply in the order of weights. */
@@ -131,7 +133,9 @@ class Renderer {
     type: T,
     id: string,
     source: Location,
-    { clears, ...content }: ResourceContent<T> & Pick<RenderedResource, "clears">,
+    { clears, isPositioned, ...content }:
+      & ResourceContent<T>
+      & Pick<RenderedResource, "clears" | "isPositioned">,
   ): void {
     const draft = draftOf(type, newMetadata(type, id), content);
     const [key, { displayType }] = [`${type.type}/${id}`, type.display];
@@ -149,7 +153,12 @@ class Renderer {
       const limit = `${LIMITS.resources} resources or ${LIMITS.bytes >> 20} MiB`;
       throw faultError([{ ...source, message: `the template renders to more than ${limit}` }]);
     }
-    this.resources.push({ ...draft, source, ...(clears === undefined ? {} : { clears }) });
+    this.resources.push({
+      ...draft,
+      source,
+      ...clears && { clears },
+      ...isPositioned && { isPositioned },
+    });
   }
 
   #addPatch(item: PatchItem, weight: number, scope: Pairs, content: Content): void {
@@ -170,7 +179,11 @@ class Renderer {
     }
     const id = item.idOverride || weightedIdOf(weight, scope, name);
     const spec = { data: content.text };
-    this.#add(ConfigPatch, id, this.#faults.locate(item), { spec, ...namedItem(listing, scope) });
+    this.#add(ConfigPatch, id, this.#faults.locate(item), {
+      spec,
+      ...namedItem(listing, scope),
+      isPositioned: !item.idOverride,
+    });
   }
 
   #compile({ text }: Content): ReturnType<typeof compilePatch> {

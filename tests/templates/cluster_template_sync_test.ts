@@ -156,6 +156,7 @@ const STEPS: Readonly<Record<string, (site: Site) => Promise<void>>> = {
         metadata.version
       );
     const [applied, lists] = [callsOf(site, "ApplyConfiguration"), await listVersions()];
+    const earlier = await patchIds(site);
     await site.write(INSERTED);
     await site.ctl("template sync -f site/t.yaml");
     await within(
@@ -172,7 +173,9 @@ const STEPS: Readonly<Record<string, (site: Site) => Promise<void>>> = {
       true,
       false,
     ]);
-    await assertNoDiff(site);
+    // omnictl would number the patches anew.
+    strictEqual(await site.ctl("template diff -f site/t.yaml"), "");
+    deepStrictEqual((await patchIds(site)).filter((id) => !id.includes("first")), earlier);
     await site.ctl(`template status -f site/t.yaml --timeout ${DEADLINE_MS}ms`);
     deepStrictEqual(callsOf(site, "ApplyConfiguration"), applied);
   },

@@ -78,6 +78,8 @@ export interface Difference extends Managed {
   readonly isStaged?: boolean;
   /** A resource that must be gone before the remaining changes can be computed. */
   readonly waitsFor?: Ref | undefined;
+  /** The changes that a later sync makes then. */
+  readonly deferred?: readonly TemplateChange[];
   readonly hold?: Hold | undefined;
 }
 
@@ -106,7 +108,7 @@ function unmarked(change: TemplateChange): TemplateChange {
  * annotation, so `ctl template diff` of the same file shows no difference.
  */
 function markTemplate(
-  { resources }: RenderedTemplate,
+  { resources }: Pick<RenderedTemplate, "resources">,
   existing: Existing,
   changes: readonly TemplateChange[],
   manager: string,
@@ -205,18 +207,19 @@ export async function findDifferences(
     const { template } = definition;
     const existing = await readExisting(state, template, decompress);
     try {
-      const { changes, waitsFor: [waitsFor] } = planSync(template, existing, {
+      const { resources, changes, deferred, waitsFor: [waitsFor] } = planSync(template, existing, {
         pinsVersions: true,
       });
       return {
         ...definition,
         changes: markTemplate(
-          template,
+          { resources },
           existing,
           changes.filter((each) => isNeeded(state, each)),
           manager,
         ),
         waitsFor,
+        deferred,
       };
     } catch (error) {
       if (faultsOf(error).length === 0) throw error;
@@ -234,7 +237,8 @@ export async function findDifferences(
       ? planDeletion(await readExisting(state, { cluster: managed.id }, decompress)).map(unmarked)
       : deletionOf(waitsFor ? undefined : state.peek(refOfManaged(managed))?.metadata);
     const doubt = doubts?.get(keyOf(managed));
-    found.push({ ...managed, changes, waitsFor, isRemoved: true, doubt });
+    const deferred = deletionOf(waitsFor && state.peek(refOfManaged(managed))?.metadata);
+    found.push({ ...managed, changes, waitsFor, deferred, isRemoved: true, doubt });
   }
   return found;
 }
