@@ -42,9 +42,12 @@ export function checkSecrets(
       : [];
     const name = referredSecrets(textOf(spec, context)).find((each) => !literal.includes(each));
     if (name === undefined) return;
+    const scope = metadata.labels[LABEL_CLUSTER];
+    const isUnset = scope && context.find(ConfigSecret, secretId(scope, name)) === undefined;
+    const advice = isUnset ? `; also run "${sh`batuta ctl secret set ${scope} ${name}`}"` : "";
     return refuse(
       FIELD,
-      `must list "${name}", to which spec.data refers, or be "" to keep the reference as text`,
+      `must list "${name}", to which spec.data refers, or be "" to keep the reference as text${advice}`,
     );
   }
   const cluster = clusterOfScope(metadata.labels[LABEL_CLUSTER] ?? "");

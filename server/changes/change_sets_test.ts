@@ -247,6 +247,7 @@ Deno.test("a plan shows diffs without passwords, and warns about patches that se
     /^\+ +omni.sidero.dev\/machine-set: a-one$[^]*^\+ +registries:$/m,
   );
   doesNotMatch(resources[0]?.diff ?? "", /x7/);
+  doesNotMatch(resources.map(({ diff }) => diff).join(), /omni.sidero.dev\/cluster/);
   match(resources[0]?.diff ?? "", /TZ: UTC$[^]*DSN: REDACTED$/m);
   deepStrictEqual(preview?.actions.map(({ text }) => text), [
     'Config patch "typo" selects no machine: cluster "prdo" does not exist.',

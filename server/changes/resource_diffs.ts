@@ -14,6 +14,16 @@ import { redactTree } from "../../lib/base/redact_tree.ts";
 import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
 import { mapStrings } from "../../lib/lang/secret_references.ts";
 import type { ChangePlan } from "../../proto/gen/batuta/change_set_pb.ts";
+import {
+  ANNOTATION_FROM_TEMPLATE,
+  ANNOTATION_MANAGED_BY_GITOPS,
+  LABEL_CLUSTER,
+  LABEL_CLUSTER_MACHINE,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+  LABEL_SYSTEM_PATCH,
+  LABEL_WORKER_ROLE,
+} from "../../resources/labels.ts";
 import { diffMasked, maskCredentials, maskDocument } from "../../talos/config/mask.ts";
 import type { Decompressor } from "../api/compression/dictionary.ts";
 import { KEPT_TYPES } from "./history/recording.ts";
@@ -28,6 +38,15 @@ const MAX_TOTAL_LENGTH = 4 << 20;
 const MAX_TEXT_LENGTH = 256 << 10;
 const ONLY_HIDDEN = "@@ -1 +1 @@ only comments, formatting or hidden values change\n";
 
+/** These follow from a resource's place in its cluster, so they are shown only if they change. */
+const DERIVED: ReadonlySet<string> = new Set([
+  ...[LABEL_CLUSTER, LABEL_MACHINE_SET, LABEL_CLUSTER_MACHINE, LABEL_SYSTEM_PATCH],
+  ...[LABEL_CONTROL_PLANE_ROLE, LABEL_WORKER_ROLE],
+  ...[ANNOTATION_FROM_TEMPLATE, ANNOTATION_MANAGED_BY_GITOPS],
+]);
+
+type Pairs = "labels" | "annotations";
+
 /** Sets the diff of each created and updated resource. */
 export async function addResourceDiffs(
   plan: ChangePlan,
@@ -39,18 +58,32 @@ export async function addResourceDiffs(
     const resource = plan.resources[index];
     if (resource === undefined || draft === undefined || length > MAX_TOTAL_LENGTH) continue;
     await context.pause();
-    const before = replaced === undefined ? "" : textOf(replaced, decompressor);
-    resource.diff = diffMasked(before, textOf(draft, decompressor)) || ONLY_HIDDEN;
+    const isShown = (name: Pairs, key: string): boolean =>
+      !DERIVED.has(key) ||
+      replaced !== undefined && replaced.metadata[name][key] !== draft.metadata[name][key];
+    const [before = "", after = ""] = [replaced, draft]
+      .map((each) => each && textOf(each, decompressor, isShown));
+    resource.diff = diffMasked(before, after) || (replaced ? ONLY_HIDDEN : "");
     length += resource.diff.length;
   }
 }
 
-function textOf(draft: ResourceDraft, decompressor: Decompress): string {
-  const pairs = (["labels", "annotations"] as const).flatMap((name) =>
-    Object.keys(draft.metadata[name]).length === 0 ? [] : [[name, { ...draft.metadata[name] }]]
+function textOf(
+  draft: ResourceDraft,
+  decompressor: Decompress,
+  isShown: (name: Pairs, key: string) => boolean,
+): string {
+  const pairs = (["labels", "annotations"] as const).map((name) => [
+    name,
+    Object.fromEntries(Object.entries(draft.metadata[name]).filter(([key]) => isShown(name, key))),
+  ]);
+  const parts = [...pairs, ["spec", specOf(draft, decompressor)]]
+    .filter(([, value]) => Object.keys(Object(value)).length > 0);
+  if (parts.length === 0) return "";
+  return redactText(
+    stringify(Object.fromEntries(parts), { lineWidth: 0, sortMapEntries: true }),
+    [],
   );
-  const shown = { ...Object.fromEntries(pairs), spec: specOf(draft, decompressor) };
-  return redactText(stringify(shown, { lineWidth: 0, sortMapEntries: true }), []);
 }
 
 /** A patch is not redacted by its schema as a configuration is, so its keys are judged too. */

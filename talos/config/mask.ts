@@ -24,7 +24,7 @@ const FREE_TEXT =
 
 /** The last word of a setting whose value is no secret. */
 const HARMLESS_NAME =
-  /(?:^|_)(?:tz|timezone|lang|language|locale|lc_[a-z]+|godebug|gogc|gomaxprocs|gomemlimit|proxy|level|format|region|zone|host|hostname|domain|port|protocol|name|namespace|kind|version|image|policy|path|dir|mode|type|cpu|memory|storage|size|timeout|interval)$/;
+  /(?:^|_)(?:tz|timezone|lang|language|locale|lc_[a-z]+|godebug|gogc|gomaxprocs|gomemlimit|proxy|level|format|region|zone|host|hostname|domain|port|protocol|name|namespace|kind|version|image|policy|path|dir|mode|type|cpu|memory|storage|size|timeout|interval|ipam|cidrs?|mtu|backend|algorithm|strategy)$/;
 const SECRET_WORD =
   /pass|secret|token|key|credential|auth|hook|(?:^|_)(?:pwd?|pin|code|salt|seed)(?:_|$)/;
 const SWITCH = /^(?:true|false|yes|no|on|off|null|[|>][-+]?|\[\]?|\{\}?)$/i;

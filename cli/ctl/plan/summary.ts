@@ -4,6 +4,7 @@
 
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { type Action, Reboot, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { verdictWordOf } from "../../../resources/risk/risk.ts";
 
 /** The machines of an entry. */
@@ -13,13 +14,25 @@ export interface Machines {
   readonly machineCount: number;
 }
 
+/** A plan, and the revision of a git source that it is for, if any. */
+export type ShownPlan = ChangePlan & { readonly revision?: Revision };
+
+interface Revision {
+  readonly source: string;
+  /** Empty for a work tree. */
+  readonly commit: string;
+  /** The clusters of the staged upgrade that the sync would start. */
+  readonly order: readonly string[];
+}
+
 /** An effect or a warning. */
 export interface Note extends Machines {
+  readonly cluster?: string;
   readonly message: string;
 }
 
 /** A plan with host names and with words instead of enum numbers. */
-export interface PlanSummary {
+export interface PlanSummary extends Partial<Revision> {
   /** Whether any resource would be created, updated or deleted. */
   readonly changed: boolean;
   readonly refused: boolean;
@@ -63,7 +76,9 @@ const IMPACTS: Readonly<Record<Weight, Impact>> = {
 };
 
 /** Summarizes a plan. */
-export function summarize({ preview, resources, hostnames, fingerprint }: ChangePlan): PlanSummary {
+export function summarize(
+  { preview, resources, hostnames, fingerprint, revision }: ShownPlan,
+): PlanSummary {
   const { actions = [], effects = [], problems = [], complete = false } = preview ?? {};
   const named = (id: string) => {
     const hostname = Object.hasOwn(hostnames, id) ? hostnames[id] : undefined;
@@ -73,8 +88,13 @@ export function summarize({ preview, resources, hostnames, fingerprint }: Change
     machines: machines.map(named),
     machineCount: count,
   });
-  const noteOf = (action: Action): Note => ({ message: action.text, ...machinesOf(action) });
+  const noteOf = (action: Action): Note => ({
+    ...action.ref?.type === Cluster.type && { cluster: action.ref.id },
+    message: action.text,
+    ...machinesOf(action),
+  });
   return {
+    ...revision,
     changed: resources.some(({ outcome }) => outcome !== "unchanged" && outcome !== "refused"),
     refused: problems.length > 0,
     complete,
