@@ -27,8 +27,8 @@ export function readText(path: string, options?: Parameters<typeof decodeText>[2
   return decodeText(readBytes(path), path, options);
 }
 
-/** Stops at the size limit, because a pipe or a device has no size to check in advance. */
-function readBytes(path: string): Uint8Array {
+/** Reads a file. Stops at the size limit, because a pipe or a device has no size to check in advance. */
+export function readBytes(path: string): Uint8Array {
   const chunks: Uint8Array[] = [];
   let size = 0;
   try {

@@ -33,6 +33,8 @@ export interface Actor {
   readonly signal: AbortSignal;
   /** Runs right before each write, and throws to prevent it. */
   readonly precondition?: () => void;
+  /** The plan is for a caller who may only plan, and must not depend on where it puts a secret. */
+  readonly hidesSecrets?: boolean;
 }
 
 /** Reads the change history. */

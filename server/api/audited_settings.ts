@@ -18,9 +18,9 @@ export function auditedSettingsOf({ metadata, protoSpec }: ResourceDraft): Recor
   switch (metadata.type) {
     case GitSource.type: {
       const spec = fromBinary(GitSource.schema, protoSpec);
-      const { url, ref, path, suspended, allowDestructive: allow_destructive } = spec;
+      const { url, ref, path, suspended, planners, allowDestructive: allow_destructive } = spec;
       const account = spec.runAs?.name ?? spec.account;
-      return { git_source: { url, ref, path, account, allow_destructive, suspended } };
+      return { git_source: { url, ref, path, account, allow_destructive, suspended, planners } };
     }
     case NotificationTarget.type: {
       const spec = fromBinary(NotificationTarget.schema, protoSpec);

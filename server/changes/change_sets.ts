@@ -40,6 +40,7 @@ import { checkJoiningMachines } from "./joining_machines.ts";
 import { hasRenamedDisk, planOf } from "./plan.ts";
 import { addResourceDiffs } from "./resource_diffs.ts";
 import { isDecryptedSecret, trySecret } from "./secret_steps.ts";
+import { withholdConfigs } from "./withheld_configs.ts";
 import { forecastForced } from "./write_risks.ts";
 import { createWriter, type WriterOptions } from "./writer.ts";
 import { TalosExtensions } from "../../resources/media/media.ts";
@@ -70,7 +71,7 @@ export interface ChangeSets {
   /** The plan in the form of `PreviewService`, with a shorter time limit and without resource diffs. */
   preview(changes: readonly Change[], requester: Requester): Promise<PreviewReply>;
   /** See `OwnersReply`. */
-  owners(changes: readonly Change[], requester: Requester): string[];
+  owners(changes: readonly Change[], requester: Requester, comparesFiles?: boolean): string[];
   /** Plans a write that the caller has authorized itself, of a type that clients cannot read. */
   planHidden(resource: RawResource, requester: Requester): Promise<ChangePlan>;
   apply(
@@ -99,13 +100,15 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
       ? trySecret(authorizer, caller, dryRun.overlay, change)
       : tryRepeatable(dryRun, change);
   const fetchExtensions = (talos: string) => options.policy.settle?.(TalosExtensions.type, talos);
-  const predict = ({ context }: Trial, generatingMs = GENERATING_MS) =>
-    forecast(
-      { ...context, kubernetes: options.kubernetes, fetchExtensions, generatingMs },
-      configs,
+  const predict = ({ context, steps }: Trial, generatingMs = GENERATING_MS, hides = false) => {
+    const { configs: own, ...limits } = hides ? withholdConfigs(steps, configs) : { configs };
+    return forecast(
+      { ...context, ...limits, kubernetes: options.kubernetes, fetchExtensions, generatingMs },
+      own,
       talos,
-      () => checkJoiningMachines(context, configs),
+      () => checkJoiningMachines(context, own),
     );
+  };
   return {
     plan: (changes, requester) =>
       inTurn(requester, async () => {
@@ -113,7 +116,8 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
         const trial = await tryChanges(checks, changes, requester, tryAs(requester)).then(
           withResizes,
         );
-        const plan = planOf(trial, replyOf(trial, await predict(asUnlocked(trial))));
+        const effects = await predict(asUnlocked(trial), GENERATING_MS, requester.hidesSecrets);
+        const plan = planOf(trial, replyOf(trial, effects));
         await addResourceDiffs(plan, trial, decompressor);
         return plan;
       }),
@@ -131,12 +135,13 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
       );
       return reply;
     },
-    owners(changes, { caller }) {
+    owners(changes, { caller }, comparesFiles) {
       const view = createFilteredView(authorizer, options.state, caller);
       const decoded = changes.slice(0, MAX_CHANGES).map(decodeChange);
-      return findOwnerWarnings(options.state, view, decoded, options.clock.nowMs()).map((
-        { text },
-      ) => text);
+      return findOwnerWarnings(options.state, view, decoded, options.clock.nowMs(), comparesFiles)
+        .map((
+          { text },
+        ) => text);
     },
     planHidden: (resource, requester) =>
       inTurn(requester, async () => {

@@ -20,7 +20,9 @@ export function createChangeSetService(
   return implementStrictService(ChangeSetService, {
     plan: ({ changes, now }, call) =>
       changeSets.plan(changes, { ...requesterOf(call), isDryRun: true, isUrgent: now }),
-    owners: ({ changes }, call) => ({ warnings: changeSets.owners(changes, requesterOf(call)) }),
+    owners: ({ changes, comparesFiles }, call) => ({
+      warnings: changeSets.owners(changes, requesterOf(call), comparesFiles),
+    }),
     apply: ({ changes, force, fingerprint }, call) =>
       changeSets.apply(changes, requesterOf(call), { force, fingerprint }),
     run: (request, call) =>

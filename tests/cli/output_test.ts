@@ -44,7 +44,7 @@ async function run(endpoint: string, line: string, warnings: string[]): Promise<
 
 /** These never end, or need accounts or a setup that the tests of their features have. */
 const NOT_RUN = [
-  ...["source status", "provider status", "netboot dnsmasq", "audit"],
+  ...["source status", "source plan", "provider status", "netboot dnsmasq", "audit"],
   ...["disk recovery-key", "disk passphrase", "serviceaccount token create"],
   ...[
     "serviceaccount token exchange",

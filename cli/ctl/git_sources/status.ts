@@ -66,6 +66,7 @@ export function formatStatus(info: GitSourceInfo, withoutProblem = "Synced"): st
     Exclude: settings.exclude.join(", "),
     Upgrades: settings.upgrades?.strategy ?? "",
     Account: settings.account,
+    Planners: settings.planners.join(", "),
     "Host key": settings.hostKeys.join(", "),
     Webhook: info.webhookUrl,
     Deletions: settings.allowDestructive ? "allowed without a confirmation" : "",

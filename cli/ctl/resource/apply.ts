@@ -6,13 +6,16 @@
  * @module
  */
 
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { isSameBytes } from "../../../lib/base/bytes.ts";
 import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
 import type { ResourceDraft, State } from "../../../lib/cosi/state/state.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { hasSettings, listDroppedSettings } from "../../../resources/cluster/dropped_settings.ts";
+import { isSourceManager, managerOf } from "../../../resources/git_sources/managed.ts";
+import { SOURCE_TYPES } from "../../../resources/git_sources/source_types.ts";
+import { ANNOTATION_MANAGED_BY_GITOPS } from "../../../resources/labels.ts";
 import { isTemplate, looksLikeDefinition } from "../../../resources/templates/parse.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { type DocumentDraft, readDocuments } from "../../../resources/text/document.ts";
@@ -21,62 +24,57 @@ import { usageError } from "../../usage.ts";
 import { resolveDrafts } from "../machine/name.ts";
 import type { TemplateFile, TemplateOptions } from "../template/files.ts";
 import type { SyncRequest } from "../template/plan.ts";
-import { yamlFilesBelow } from "../yaml_files.ts";
+import { type FolderFile, type PatternOptions, readFolder } from "../folder.ts";
 import { annotationsWithLock } from "./apply_lock.ts";
 import { warnOfDisabledBackups } from "./apply_warnings.ts";
 
 /** The options that name the files and the server. */
 export interface FileOptions extends ConnectOptions, TemplateOptions {}
 
-/**
- * Expands a directory to its YAML files, including symbolic links. Subdirectories often hold patches
- * and manifests, so only their templates and resources count, as in a git source.
- */
-export async function listFiles(path: string): Promise<readonly string[]> {
-  if (isStandardInput(path)) return ["-"];
-  if (!(await Deno.stat(path)).isDirectory) return [path];
-  const names: string[] = [];
-  for await (const { name, isFile, isSymlink, isDirectory } of Deno.readDir(path)) {
-    const file = join(path, name);
-    if (isDirectory && !name.startsWith(".")) {
-      names.push(...yamlFilesBelow(file).filter((each) => looksLikeDefinition(readText(each))));
-    }
-    // Editors create hidden, dangling symbolic links as lock files.
-    if (!isFile && (!isSymlink || name.startsWith("."))) continue;
-    if (/\.ya?ml$/i.test(name)) names.push(file);
-    else if (/\.json$/i.test(name)) {
-      console.error(`batuta: skipping ${file}; to apply a JSON file, pass it with -f`);
-    }
+/** A file that the user has named, or that a directory has. Only the former must define something. */
+type InputFile = TemplateFile & { readonly kind: FolderFile["kind"] };
+
+function readNamed(path: string, options: PatternOptions): readonly InputFile[] {
+  if (isStandardInput(path) || !Deno.statSync(path).isDirectory) {
+    const text = readText(path);
+    const kind = isTemplate(text) ? "template" : "resources";
+    return [{ path: isStandardInput(path) ? "-" : path, text, kind }];
   }
-  return names.toSorted();
+  for (const { name, isDirectory } of Deno.readDirSync(path)) {
+    if (isDirectory || !/\.json$/i.test(name)) continue;
+    console.error(`batuta: skipping ${join(path, name)}; to apply a JSON file, pass it with -f`);
+  }
+  return readFolder(path, options);
 }
 
-async function readFiles(paths: readonly string[]): Promise<readonly TemplateFile[]> {
-  const files = new Map<string, TemplateFile>();
-  for (const named of paths) {
+/** Reads resources and cluster templates. The files that a template names are not resources. */
+export async function readInput(options: FileOptions) {
+  const files = new Map<string, InputFile>();
+  for (const named of options.file) {
     try {
-      // A directory may be named beside one of its subdirectories.
-      for (const path of await listFiles(named)) {
-        files.getOrInsertComputed(resolve(path), () => ({ path, text: readText(path) }));
+      for (const file of readNamed(named, options)) {
+        // A directory may be named beside one of its files or subdirectories.
+        const key = resolve(file.path);
+        if (!files.has(key) || file.folder === undefined) files.set(key, file);
       }
     } catch (error) {
       throw usageOf(error, named);
     }
   }
-  return [...files.values()];
-}
-
-/** Reads resources and cluster templates. The files that a template names are not resources. */
-async function readInput(options: FileOptions) {
-  const files = Object.groupBy(
-    await readFiles(options.file),
-    ({ text }) => isTemplate(text) ? "templates" : "others",
-  );
-  const { templates, included } = files.templates === undefined
+  const found = [...files.values()].filter(({ kind }) => kind === "template");
+  const { templates, included } = found.length === 0
     ? { templates: [], included: new Set<string>() }
-    : await (await import("../template/files.ts")).loadTemplates(files.templates, options, false);
-  const documents = (files.others ?? []).flatMap(({ path, text }) => {
+    : await (await import("../template/files.ts")).loadTemplates(found, options, false);
+  const documents = [...files.values()].flatMap(({ path, text, kind, folder }) => {
+    if (kind === "template") return [];
     if (included.size > 0 && path !== "-" && included.has(Deno.realPathSync(path))) return [];
+    // A file that names one of our types may be a resource with a typo.
+    if (kind === "other" && !looksLikeDefinition(text)) {
+      if (resolve(dirname(path)) === resolve(folder ?? "")) {
+        console.error(`batuta: skipping ${path}, which has no template or resource`);
+      }
+      return [];
+    }
     try {
       return readDocuments(text, path === "-" ? "standard input" : path);
     } catch (error) {
@@ -109,10 +107,23 @@ export async function findStored(
   }
 }
 
+/** A git source adds its annotation itself, so the same file is no change. */
+async function withSourceMark(state: State, draft: ResourceDraft): Promise<ResourceDraft> {
+  // The plan reports a missing permission.
+  const stored = await findStored(state, draft).catch((error) => {
+    if (codeOf(error) === undefined) throw error;
+  });
+  const manager = stored && managerOf(stored.metadata);
+  if (!manager || !isSourceManager(manager)) return draft;
+  const annotations = { [ANNOTATION_MANAGED_BY_GITOPS]: manager, ...draft.metadata.annotations };
+  return { ...draft, metadata: { ...draft.metadata, annotations } };
+}
+
 /** An export of the stored version is sent as an edit, which removes settings on purpose. */
 async function withStoredMetadata(state: State, draft: DocumentDraft): Promise<ResourceDraft> {
   const { metadata, exportedVersion } = draft;
   const isCluster = metadata.type === Cluster.type;
+  if (SOURCE_TYPES.includes(metadata.type)) return await withSourceMark(state, draft);
   if (!isCluster && !(exportedVersion && hasSettings(metadata))) return draft;
   const stored = (await findStored(state, draft))?.metadata;
   const annotations = isCluster ? annotationsWithLock(draft, stored) : metadata.annotations;

@@ -32,6 +32,7 @@ import {
 import { reportDiff } from "../plan/diff.ts";
 import { formatEffects, printPlan } from "../plan/print.ts";
 import { checkDryRun, type RiskOptions, warnOfRisks } from "../plan/risks.ts";
+import { pointToSources } from "../plan/sources.ts";
 import { type FileOptions, withDrafts } from "./apply.ts";
 import { applyEach, dryRunEach, sortDrafts } from "./apply_each.ts";
 import type { Format } from "../output/formats.ts";
@@ -88,10 +89,14 @@ export function runDiff(options: FileOptions & { readonly output: Format }): Pro
     () =>
       withDrafts(
         options,
-        async (request) =>
-          request.templates.length > 0
-            ? await (await import("../template/sync.ts")).diffTemplates(request, {})
-            : await planChanges(request.channel, request.drafts.map(applyChange)),
+        async (request) => {
+          const { channel, templates, drafts } = request;
+          if (templates.length > 0) {
+            return await (await import("../template/sync.ts")).diffTemplates(request, {});
+          }
+          await pointToSources(request);
+          return await planChanges(channel, drafts.map(applyChange), { comparesFiles: true });
+        },
       ),
     options.output,
   );

@@ -2,14 +2,13 @@
 
 /** Reads cluster templates from disk, and confines the files that they name. @module */
 
-import { dirname, resolve } from "node:path";
+import { dirname, relative, resolve, sep } from "node:path";
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
-import { mayHideDefinition } from "../../../lib/lang/sops/detect.ts";
+import { listedNames } from "../../../lib/base/words.ts";
 import { type Fault, faultError, faultsOf } from "../../../resources/templates/faults.ts";
 import { loadTemplate, type RenderedTemplate } from "../../../resources/templates/load.ts";
-import { isTemplate } from "../../../resources/templates/parse.ts";
 import { isStandardInput, readText } from "../../input_file.ts";
-import { yamlFilesBelow } from "../yaml_files.ts";
+import { findRepository, type PatternOptions, readFolder } from "../folder.ts";
 import { HOST, isBelow } from "../../platform.ts";
 import { decryptWithUserKeys } from "../../sops.ts";
 import { usageError } from "../../usage.ts";
@@ -20,7 +19,7 @@ export interface AllowedDirOptions {
 }
 
 /** The options that name templates. */
-export interface TemplateOptions extends AllowedDirOptions {
+export interface TemplateOptions extends AllowedDirOptions, PatternOptions {
   readonly file: readonly string[];
 }
 
@@ -28,6 +27,8 @@ export interface TemplateOptions extends AllowedDirOptions {
 export interface TemplateFile {
   readonly path: string;
   readonly text: string;
+  /** The directory in which it was found, if the user has named that. */
+  readonly folder?: string;
 }
 
 /** Rendered templates, and the real paths of the files that they name. */
@@ -56,23 +57,43 @@ function confine(path: string, base: string, allowedDir = "."): string {
   throw new CodedError("invalidArgument", `"${path}" is not a regular file`);
 }
 
-function isUsableTemplate({ path, text }: TemplateFile): boolean {
-  if (isTemplate(text)) return true;
-  if (!mayHideDefinition(text)) return false;
-  throw usageError(
-    `Cannot read ${JSON.stringify(path)}: SOPS can encrypt only the files that a template names, ` +
-      "not the template; decrypt it, or name the other templates with -f",
+/** As a git source does, a template may share files with others. Hidden ones may have credentials. */
+function findFile(path: string, { path: template, folder }: TemplateFile, allowedDir?: string) {
+  const base = dirname(template);
+  try {
+    return confine(path, base, allowedDir);
+  } catch (error) {
+    const isDefault = allowedDir === undefined && codeOf(error) === "permissionDenied";
+    const root = isDefault ? findRepository(base) ?? folder : undefined;
+    if (root === undefined) throw error;
+    const real = confine(path, base, resolve(root));
+    const names = relative(Deno.realPathSync(root), real).split(sep);
+    if (names.some((name) => name.startsWith("."))) throw error;
+    return real;
+  }
+}
+
+function templatesIn(folder: string, options: PatternOptions): readonly TemplateFile[] {
+  const { template = [], resources = [] } = Object.groupBy(
+    readFolder(folder, options),
+    ({ kind }) => kind,
   );
+  if (resources.length > 0) {
+    const names = listedNames(resources.map(({ path }) => path));
+    console.error(`batuta: skipping the resources in ${names}; "diff" and "apply" read them too`);
+  }
+  return template;
 }
 
 /** Reads the named files, and the templates below the named directories. */
-export function findTemplates({ file: paths }: TemplateOptions): readonly TemplateFile[] {
-  const files = paths.flatMap((named) => {
+export function findTemplates(options: TemplateOptions): readonly TemplateFile[] {
+  const paths = options.file;
+  const files = paths.flatMap((named): TemplateFile | readonly TemplateFile[] => {
     try {
       const read = (path: string) => ({ path, text: readText(path) });
       if (isStandardInput(named)) return read("-");
       if (!Deno.statSync(named).isDirectory) return read(named);
-      return [...yamlFilesBelow(named)].map(read).filter(isUsableTemplate);
+      return templatesIn(named, options);
     } catch (error) {
       if (error instanceof Deno.errors.NotFound) throw usageError(`file "${named}" does not exist`);
       throw codeOf(error) === undefined ? error : usageError(formatError(error));
@@ -102,7 +123,7 @@ export async function loadTemplates(
   for (const source of files) {
     const file = nameOfFile(source);
     const find = (path: string): string => {
-      const real = confine(path, dirname(source.path), allowedDir);
+      const real = findFile(path, source, allowedDir);
       included.add(real);
       return real;
     };

@@ -51,6 +51,19 @@ Deno.test("a template reads only regular files below the allowed directory", asy
   await rejects(load(patch(".")), /not a regular file/);
 });
 
+Deno.test("a template reads the files of its git repository, except hidden ones", async () => {
+  const files = { "shared/p.yaml": PATCH, ".git/config": PATCH, ".secret/p.yaml": PATCH };
+  await using directory = await createDirectory(files);
+  const { path, load } = directory;
+  await Deno.symlink("../.secret/p.yaml", join(path, "shared/link.yaml"));
+  const patch = (file: string) => `patches: [{file: "../${file}"}]`;
+  await load(patch("shared/p.yaml"));
+  await rejects(load(patch("shared/p.yaml"), "."), /outside/);
+  for (const file of [".git/config", ".secret/p.yaml", "shared/link.yaml", "../p.yaml"]) {
+    await rejects(load(patch(file)), /outside/);
+  }
+});
+
 Deno.test("a directory is searched for templates, and a cluster has only one", async () => {
   const text = CLUSTER + CONTROL_PLANE;
   const files = {

@@ -114,7 +114,10 @@ export function isRecord(ref: Pick<Ref, "type"> | undefined): boolean {
 /** Plans a sync. Refusals name the line of the template. A dry run leaves out the bookkeeping. */
 export async function planTemplates(
   request: SyncRequest,
-  options: SyncOptions & { readonly dryRun?: boolean | undefined },
+  options: SyncOptions & {
+    readonly dryRun?: boolean | undefined;
+    readonly comparesFiles?: boolean;
+  },
 ): Promise<SyncPlan> {
   const { state, channel, templates, drafts } = request;
   refuseOverlap(request);
@@ -142,7 +145,7 @@ export async function planTemplates(
   const immediate = steps.map(({ change }) => change);
   const stored = options.dryRun ? [] : sets.map((set) => storeDeferred(state, set));
   const changes = [...immediate, ...(await Promise.all(stored)).flat()];
-  const plan = await planChanges(channel, changes);
+  const plan = await planChanges(channel, changes, { comparesFiles: options.comparesFiles });
   for (const problem of plan.preview?.problems ?? []) {
     const source = steps[problem.change]?.source;
     if (source !== undefined) problem.text = `${source.file}:${source.line}: ${problem.text}`;

@@ -1,37 +1,27 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/**
- * Reads the cluster templates and the resources of a checkout. Other YAML files, such as patches and
- * manifests, are applied only through a template. Unrelated files need not be valid YAML.
- *
- * @module
- */
+/** Reads the cluster templates and the resources of a checkout. @module */
 
 import { CodedError, codeOf, detailOf, formatError } from "../../../lib/base/errors.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
 import type { Checkout } from "../../../adapters/git/checkout.ts";
-import { fieldOf, isSops, mayHideDefinition } from "../../../lib/lang/sops/detect.ts";
 import type { SopsFile } from "../../../lib/lang/sops/file.ts";
-import { decodeLeniently, decodeText } from "../../../lib/base/text_encoding.ts";
-import type { YamlNode, YamlText } from "../../../lib/lang/yaml/node.ts";
-import { parseYaml } from "../../../lib/lang/yaml/parse.ts";
-import { AccessPolicy } from "../../../resources/auth/access_policy.ts";
+import { decodeText } from "../../../lib/base/text_encoding.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { MachineClass } from "../../../resources/machine/machine.ts";
-import {
-  NotificationSilence,
-  NotificationTarget,
-} from "../../../resources/notifications/notifications.ts";
+import { SOURCE_TYPES } from "../../../resources/git_sources/source_types.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
-import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { readDocuments } from "../../../resources/text/document.ts";
 import { keyOf } from "../../../resources/templates/existing.ts";
 import { faultsOf } from "../../../resources/templates/faults.ts";
 import { loadTemplate, type RenderedTemplate } from "../../../resources/templates/load.ts";
-import { isTemplate, looksLikeDefinition } from "../../../resources/templates/parse.ts";
-import { type FileSelection, findDoubts, selectFiles } from "./file_selection.ts";
+import {
+  classifyFile,
+  type FileSelection,
+  selectFiles,
+} from "../../../resources/templates/folder.ts";
+import { findDoubts } from "./doubts.ts";
 import { describeManaged, type FileError, type Managed } from "./ownership.ts";
 
 /** A cluster with its template, or a single resource. */
@@ -57,15 +47,6 @@ export interface ReadOptions extends FileSelection {
   /** What the source manages already. */
   readonly inventory: readonly Managed[];
 }
-
-/** No GitSource: a commit could choose any account, and read any repository with its credentials. */
-const RESOURCE_TYPES: readonly string[] = [
-  MachineClass,
-  AccessPolicy,
-  NotificationTarget,
-  NotificationSilence,
-  StagedUpgradeConfig,
-].map(({ type }) => type);
 
 /** Templates can render to far more than their own size. Each resource counts 1 KiB extra. */
 const MAX_RENDERED_BYTES = 128 << 20;
@@ -150,26 +131,6 @@ function errorsOf(file: string, error: unknown): readonly FileError[] {
   return [{ file, line: typeof line === "number" ? line : 0, message }];
 }
 
-/** Other tools have files with a `metadata.id` or a `metadata.type` too. */
-function isResource(node: YamlNode): boolean {
-  if (node.kind !== "map" || fieldOf(node, "apiVersion") !== undefined) return false;
-  const { length } = ["type", "id"].filter((key) => fieldOf(fieldOf(node, "metadata"), key));
-  return length === 2 || length === 1 && fieldOf(node, "spec") !== undefined;
-}
-
-/** The error for a file that is not YAML has the detail `isUnrelated` unless it looks like ours. */
-function parseFile(bytes: Uint8Array, file: string): { text: string; yaml?: YamlText } {
-  try {
-    const text = decodeText(bytes, file, { keepsUtf8Bom: true });
-    return isTemplate(text) ? { text } : { text, yaml: parseYaml(text) };
-  } catch (error) {
-    if (!(error instanceof CodedError) || looksLikeDefinition(decodeLeniently(bytes))) throw error;
-    throw new CodedError(error.code, error.message, {
-      details: { ...error.details, isUnrelated: true },
-    });
-  }
-}
-
 async function decryptWith(ageKey: string, text: string): Promise<SopsFile> {
   const { decryptSops } = await import("../../../lib/lang/sops/decrypt.ts");
   const advice = 'give the source that key with "batuta ctl source create --replace --age-key"';
@@ -178,8 +139,9 @@ async function decryptWith(ageKey: string, text: string): Promise<SopsFile> {
 
 async function readFile(checkout: Checkout, file: string, ageKey: string): Promise<Definition[]> {
   const read = (path: string) => decodeText(checkout.read(path), path, { keepsUtf8Bom: true });
-  const { text, yaml } = parseFile(checkout.read(file), file);
-  if (yaml === undefined) {
+  const content = classifyFile(checkout.read(file), file);
+  const { text } = content;
+  if (content.kind === "template") {
     const directory = file.replace(/[^/]*$/, "");
     const readFile = (path: string) => read(path.startsWith("/") ? path : directory + path);
     const decrypt = (text: string) => decryptWith(ageKey, text);
@@ -188,23 +150,11 @@ async function readFile(checkout: Checkout, file: string, ageKey: string): Promi
     const line = cluster?.source.line ?? 1;
     return [{ type: Cluster.type, id: template.cluster, file, line, template }];
   }
-  const lines = yaml.roots.flatMap(({ node }) => node.kind === "seq" ? node.items : [node])
-    .filter(isResource)
-    .map(({ offset }) => yaml.position(offset).line);
-  const isEncrypted = lines.length > 0 && isSops(text);
-  if (isEncrypted || mayHideDefinition(text)) {
-    throw new CodedError(
-      "invalidArgument",
-      "SOPS can encrypt only the files that a template names, not the template or resources",
-      // The type of a fully encrypted file is unknown, and the file may belong to another tool.
-      { details: { isUnrelated: !looksLikeDefinition(text) } },
-    );
-  }
-  if (lines.length === 0) return [];
+  if (content.kind !== "resources") return [];
   return readDocuments(text, file).map((draft, index) => {
     const { type, id } = draft.metadata;
-    const line = lines[index] ?? 0;
-    if (RESOURCE_TYPES.includes(type)) return { type, id, file, line, draft };
+    const line = content.lines[index] ?? 0;
+    if (SOURCE_TYPES.includes(type)) return { type, id, file, line, draft };
     const message = "a git source applies only cluster templates, machine classes, the access " +
       `policy, notification targets, silences and staged upgrades, not ${type}`;
     throw new CodedError("invalidArgument", message, { details: { line } });

@@ -42,12 +42,14 @@ import type { Decompress } from "../../../resources/yaml_spec.ts";
 import type { TemplateChange } from "../../../resources/templates/template_change.ts";
 import type { Actor, ChangePort } from "../../shared/change_port.ts";
 import { peekGlobalPause } from "../../shared/holds.ts";
+import { withFixedCanary } from "./cluster_order.ts";
 import type { Definition } from "./definitions.ts";
 import { findDifferences, refusalOf, type StoredResources } from "./differences.ts";
 import { findLostDefinitions } from "./ownership.ts";
 import type { Revision } from "./repository.ts";
 import { findRevertedVersions } from "./reverted_versions.ts";
 import { applyReview, reviewDifferences } from "./review.ts";
+import { planRevision } from "./revision_plan.ts";
 import { stagePatches } from "./staged_patches.ts";
 import {
   planSourceSync,
@@ -59,7 +61,6 @@ import {
 import { type DryRun, type DryRunResult, requestsOf, type SyncRequests } from "./sync_requests.ts";
 import { SourceUpgrades } from "./upgrades.ts";
 import { detailsOf } from "../../../resources/maintenance/pause.ts";
-import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 
 /** The dependencies of git sources. */
 export interface GitSourcePorts {
@@ -223,7 +224,11 @@ async function compare(
   const ofVersions = upgrades.plan(review.differences, commit, staged.stagedUpgrade === "");
   const { stagedUpgrade, stagedClusters } = ofVersions.delegation;
   const upgrade = {
-    differences: [...staged.generated, ...ofVersions.differences],
+    differences: withFixedCanary(
+      [...staged.generated, ...ofVersions.differences],
+      review.differences,
+      { ...ports, spec, nowMs: ports.clock.nowMs() },
+    ),
     delegation: { stagedUpgrade: stagedUpgrade || staged.stagedUpgrade, stagedClusters },
     reason: staged.reason ?? ofVersions.reason,
   };
@@ -247,10 +252,18 @@ async function compare(
 /** Observes as a sync does, but with requests and revisions of its own, so that no sync is affected. */
 async function dryRun(
   shared: GitSourcePorts,
-  { source, secrets, confirmations, signal }: DryRun,
+  { source, secrets, confirmations, commit, hidesSecrets = false, signal }: DryRun,
 ): Promise<DryRunResult> {
-  const ports = { ...shared, requests: { sources: new Map() } };
-  const { state, clock, changes } = ports;
+  const ports: GitSourcePorts = {
+    ...shared,
+    requests: { sources: new Map() },
+    changes: {
+      ...shared.changes,
+      plan: (changes, actor) => shared.changes.plan(changes, { ...actor, hidesSecrets }),
+    },
+    ...commit && { fetchCommit: () => Promise.resolve({ ...commit, hostKey: undefined }) },
+  };
+  const { state, clock } = ports;
   const { id } = source.metadata;
   requestsOf(ports.requests, id).confirmations = confirmations;
   const inputs = {
@@ -259,10 +272,10 @@ async function dryRun(
     restores: listResources(state, RestoreCheck),
   };
   const observed = await observe(ports, new Map(), source, inputs, signal);
-  const status = predictStatus({ ...observed, before: inputs.before, nowMs: clock.nowMs() });
-  const allowed = observed.review?.allowed.map(changeMessageOf) ?? [];
-  const actor = actorOf(ports, source, signal, observed.commit);
-  return { status, plan: allowed.length > 0 ? await changes.plan(allowed, actor) : undefined };
+  const facts = { ...observed, before: inputs.before, nowMs: clock.nowMs() };
+  const [status, actor] = [predictStatus(facts), actorOf(ports, source, signal, observed.commit)];
+  const planned = await planRevision(ports, source, facts, status, actor);
+  return { ...planned, status, isFetched: observed.commit !== undefined };
 }
 
 /** A failure goes into the status, which would otherwise keep saying that the source is in sync. */

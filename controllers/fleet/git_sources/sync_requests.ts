@@ -2,6 +2,7 @@
 
 /** The requests with which webhooks and API calls reach the controller. None is stored. @module */
 
+import type { Checkout } from "../../../adapters/git/checkout.ts";
 import type { Resource, SpecOf } from "../../../lib/cosi/resource.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import type { GitSourceStatusSpec } from "../../../proto/gen/batuta/git_source_pb.ts";
@@ -16,13 +17,21 @@ export interface DryRun {
     readonly spec: SpecOf<typeof ConfigSecret>;
   }[];
   readonly confirmations: readonly string[];
+  /** Stands for the commit that the source would fetch. */
+  readonly commit?: { readonly commit: string; readonly checkout: Checkout } | undefined;
+  /** See `Actor`. */
+  readonly hidesSecrets?: boolean;
   readonly signal: AbortSignal;
 }
 
-/** The status after that sync, and the plan of its writes. */
+/** The status after that sync, and the plan of the whole revision. */
 export interface DryRunResult {
   readonly status: GitSourceStatusSpec;
-  readonly plan: ChangePlan | undefined;
+  readonly plan: ChangePlan;
+  /** The clusters of the staged upgrade that the sync would start. */
+  readonly order: string[];
+  /** Otherwise the status has the commit of the last sync. */
+  readonly isFetched: boolean;
 }
 
 /** The requests for one source. */

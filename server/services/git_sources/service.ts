@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The gRPC service that writes GitSource resources and starts syncs. Only Admins may call it. @module */
+/** The gRPC service that writes GitSource resources and starts syncs. @module */
 
 import { create, fromBinary } from "@bufbuild/protobuf";
 import { type Clock, systemClock } from "../../../lib/base/clock.ts";
@@ -15,6 +15,7 @@ import type { Runtime } from "../../../lib/cosi/engine/runtime.ts";
 import type { AccessPolicy } from "../../../lib/cosi/remote/access_policy.ts";
 import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import { draftOf, newMetadata, peekResource } from "../../../lib/cosi/typed.ts";
+import { GIT_LIMITS } from "../../../adapters/git/limits.ts";
 import { parseHostKeys } from "../../../adapters/git/remote.ts";
 import {
   type AddGitSourceRequest,
@@ -44,6 +45,7 @@ import {
 import { getNamed, removeNamed } from "../../changes/named.ts";
 import { writeAsClient } from "../../changes/writer.ts";
 import { readAddRequest } from "./add_request.ts";
+import { createRevisionPlanner } from "./revision_plan.ts";
 import { WEBHOOK_PATH } from "./webhook.ts";
 import { extendPause } from "../../../resources/maintenance/pause.ts";
 import { findPauseProblem } from "../../../resources/maintenance/maintenance_rules.ts";
@@ -137,7 +139,8 @@ async function plan(
     confirmations: confirmationsOf(state, name, wanted.value.confirmation.trim().toLowerCase()),
   };
   const { status, plan } = await dryRun({ ...request, signal: call.signal });
-  return { source: infoOf(options, name, request.source.spec, status), plan };
+  const isEmpty = plan.resources.length === 0 && plan.preview?.problems.length === 0;
+  return { source: infoOf(options, name, request.source.spec, status), ...!isEmpty && { plan } };
 }
 
 async function sync(
@@ -203,6 +206,7 @@ export function createGitSourceService(options: GitSourceServiceOptions): Servic
     }),
     sync: (request, call) => sync(options, request, call),
     plan: (request, call) => plan(options, request, call),
+    planRevision: createRevisionPlanner(options),
     async suspend({ name, suspended, reason, until }, call) {
       const [principal, nowMs] = [options.authorizer.principalOf(call), options.clock.nowMs()];
       const author = principal.kind === "anonymous" ? "" : nameOf(principal.identity);
@@ -229,5 +233,5 @@ export function createGitSourceService(options: GitSourceServiceOptions): Servic
       await removeGeneratedCredentials(state, GitSource, name);
       return {};
     },
-  });
+  }, { maxItems: { planRevision: GIT_LIMITS.listedEntries } });
 }

@@ -60,6 +60,8 @@ export interface PreviewContext {
   readonly isUrgent?: boolean;
   /** The time limit for generating configurations. */
   readonly generatingMs?: number;
+  /** Set for a caller who may only plan: the clusters whose configurations are not generated. */
+  readonly withheld?: ReadonlySet<string>;
   /** Reads a cluster's objects, tries a probe pod or a Job, and runs new health checks. */
   readonly kubernetes?:
     | Pick<KubernetesApi, "list" | "find" | "findProbeRefusal" | "validateJob" | "getFromService">

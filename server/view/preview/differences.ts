@@ -102,7 +102,7 @@ export async function findDifferences(
       const inputs = await hashChangedInputs(context, configs, id);
       if (member === undefined || inputs === undefined) continue;
       let shared = byInputs.get(inputs);
-      if (shared === undefined && leftMs > 0) {
+      if (shared === undefined && leftMs > 0 && !context.withheld?.has(cluster)) {
         const startMs = performance.now();
         const found = await compare(context, configs, cluster, id);
         leftMs -= performance.now() - startMs;

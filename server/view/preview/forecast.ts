@@ -70,6 +70,8 @@ const RISK_PREDICTORS: readonly ((context: PreviewContext) => Promise<PredictedR
   predictFailedPatches,
 ];
 
+const WITHHELD = "The machine configurations and their risks are not checked, because the change " +
+  "uses secrets. An Admin's plan checks them, and so does the sync.";
 const MAX_LISTED = 100;
 const MAX_EFFECTS = 20;
 const MAX_DRY_RUNS = 8;
@@ -108,6 +110,7 @@ export async function forecast(
     ...predictUrgentEffects(context, differences),
     ...differences.flatMap((each) => warningsOf(context, each)),
     ...await predictDependencies(context, configs, differences),
+    ...[...context.withheld ?? []].map((id) => ({ ref: refOf(Cluster, id), text: WITHHELD })),
     ...predictUntestedTalos(context),
     ...predictJoinTransport(context),
     ...predictLeftovers(context),

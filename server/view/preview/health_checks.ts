@@ -40,7 +40,8 @@ export function predictRemovedChecks(context: PreviewContext): Effect[] {
 /** Runs each check that an existing cluster gains. The overlay has only authorized changes. */
 export async function runNewChecks(context: PreviewContext): Promise<Effect[]> {
   const { kubernetes, before, after, nowMs } = context;
-  if (kubernetes === undefined) return [];
+  // A check calls Services and reads objects, which the right to plan does not include.
+  if (kubernetes === undefined || context.withheld !== undefined) return [];
   // A copy of the client shares no runs with the controllers, whose clock advances.
   const ports = { kubernetes: { ...kubernetes }, clock: { nowMs: () => nowMs } };
   const { signal } = new AbortController();

@@ -81,18 +81,24 @@ function touchedBy(
   return ["a resource", resourceOwnerOf(stored.metadata)];
 }
 
-/** One warning for each owner, from the resources that the caller may read. */
+/**
+ * One warning for each owner, from the resources that the caller may read.
+ *
+ * @param comparesFiles The files may be those of the repository, so its tool is no reason to warn.
+ */
 export function findOwnerWarnings(
   state: StateView,
   view: Pick<FilteredView, "look">,
   changes: readonly Pick<Step, "ref" | "draft">[],
   nowMs: number,
+  comparesFiles = false,
 ): Effect[] {
   const warnings = new Map<string, Effect>();
   for (const change of changes) {
     const [part, owner] = touchedBy(state, view, change);
     if (owner === undefined) continue;
     const { kind, name = "" } = owner;
+    if (comparesFiles && (kind === "git source" || kind === "GitOps tool")) continue;
     const isSuspended = kind === "git source" &&
       findSourcePause(peekResource(state, GitSource, name)?.spec, nowMs);
     const consequence = isSuspended

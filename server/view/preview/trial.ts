@@ -28,6 +28,8 @@ export interface Requester {
   readonly isDryRun?: boolean;
   /** The client will let the rollouts of the changes pass the maintenance windows. */
   readonly isUrgent?: boolean;
+  /** See `server/changes/withheld_configs.ts`. */
+  readonly hidesSecrets?: boolean;
 }
 
 /** A decoded change. */

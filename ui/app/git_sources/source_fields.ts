@@ -82,7 +82,8 @@ export function requestOf(
       hostKeys: hostKeys === "" ? [] : [hostKeys],
       include: patternsOf([fields.include]),
       exclude: patternsOf([fields.exclude]),
-      // The form keeps the canary and the waves, which only `ctl` sets.
+      // The form keeps the planners, the canary and the waves, which only `ctl` sets.
+      planners: source?.settings.planners ?? [],
       upgrades: {
         ...create(GitUpgradeSettingsSchema, source?.settings.upgrades),
         strategy: fields.strategy,
@@ -128,6 +129,7 @@ export function commandOf({ name, settings, credentials, ...flags }: SourceReque
       "all-manifests": upgrades.allManifests,
     },
     account: settings.account.trim(),
+    planner: settings.planners.join(","),
     interval: formatDurationField(settings.intervalSeconds || 60),
     username: credentials.username,
     "password-file": credentials.password && "token.txt",

@@ -11,6 +11,7 @@ import { sourceOf } from "./source_state.ts";
 
 const SETTINGS = {
   ...{ url: "git@git.example.com:fleet.git", ref: "main", path: "a/b", account: "gitops", ca: "" },
+  planners: ["plans"],
   ...{ intervalSeconds: 90, allowDestructive: true, hostKeys: ["ssh-ed25519 SHA256:a"] },
   ...{ include: [], exclude: ["charts/", "*.tpl.yaml"] },
   upgrades: create(GitUpgradeSettingsSchema, {

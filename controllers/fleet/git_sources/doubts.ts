@@ -1,47 +1,16 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/**
- * Selects the files of a commit that a source reads, and notices a definition that has only dropped
- * out of that selection.
- *
- * @module
- */
+/** Notices a definition that has only dropped out of the files that a source reads. @module */
 
-import ignore from "ignore";
 import { CodedError, formatError } from "../../../lib/base/errors.ts";
 import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import type { Checkout } from "../../../adapters/git/checkout.ts";
 import { mayHideDefinition } from "../../../lib/lang/sops/detect.ts";
 import { decodeLeniently } from "../../../lib/base/text_encoding.ts";
 import { keyOf } from "../../../resources/templates/existing.ts";
+import { isYaml } from "../../../resources/templates/folder.ts";
 import { looksLikeDefinition } from "../../../resources/templates/parse.ts";
 import type { Managed } from "./ownership.ts";
-
-/** A directory or file, and patterns as in `.gitignore` that are relative to it. */
-export interface FileSelection {
-  readonly path: string;
-  readonly include: readonly string[];
-  readonly exclude: readonly string[];
-}
-
-function isYaml(file: string): boolean {
-  return /\.ya?ml$/i.test(file);
-}
-
-/** The YAML files to read. A path that is a file is read whatever the patterns are. */
-export function selectFiles(
-  checkout: Checkout,
-  { path, include, exclude }: FileSelection,
-): string[] {
-  const matcherOf = (patterns: readonly string[]) => {
-    const rules = ignore({ ignorecase: false, allowRelativePaths: true }).add(patterns);
-    return (file: string) => rules.ignores(file.slice(path === "" ? 0 : path.length + 1));
-  };
-  const isIncluded = matcherOf(include);
-  return checkout.list(path, exclude.length > 0 ? matcherOf(exclude) : undefined).filter((file) =>
-    isYaml(file) && (include.length === 0 || file === path || isIncluded(file))
-  );
-}
 
 function namesIn(text: string): Set<string> {
   const pairs = text.matchAll(/\b(?:name|id)["']?[ \t]*:[ \t]*["']?([^\s"',}]+)/g);
