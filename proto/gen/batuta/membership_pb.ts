@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/membership.proto.
  */
 export const file_batuta_membership: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvbWVtYmVyc2hpcC5wcm90bxIGYmF0dXRhIp4CChhNYWNoaW5lU2V0QWxsb2NhdGlvblNwZWMSDgoGd2FudGVkGAEgASgNEg8KB21pc3NpbmcYAiABKA0SDgoGcmVhc29uGAMgASgJEg8KB21pc2ZpdHMYBCADKAkSDgoGZm9ybWVyGAUgAygJEhgKEGRlcGFydHVyZV9yZWFzb24YBiABKAkSHQoVZGVwYXJ0dXJlX3JlYXNvbl9jb2RlGAcgASgJEhwKD3VubmFtZWRfc3VycGx1cxgIIAEoDUgAiAEBEhMKC2lzX3NldHRsaW5nGAkgASgIEjAKEGNvdW50ZWRfcmVtb3ZhbHMYCiADKAsyFi5iYXR1dGEuQ291bnRlZFJlbW92YWxCEgoQX3VubmFtZWRfc3VycGx1cyLAAQoOQ291bnRlZFJlbW92YWwSDwoHbWFjaGluZRgBIAEoCRItCglqb2luZWRfYXQYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi0KCXBhc3NlZF9hdBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKwoHbGVmdF9hdBgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKaXNfcmVzaXplZBgFIAEoCCJbCg5FdGNkUm9zdGVyU3BlYxIpCgdtZW1iZXJzGAEgAygLMhguYmF0dXRhLkV0Y2RSb3N0ZXJNZW1iZXISDQoFZXJyb3IYAiABKAkSDwoHcmVtb3ZlZBgDIAMoCSLcAQoQRXRjZFJvc3Rlck1lbWJlchIKCgJpZBgBIAEoCRIQCghob3N0bmFtZRgCIAEoCRISCgppc19sZWFybmVyGAMgASgIEg8KB21hY2hpbmUYBCABKAkSMQoNbWFjaGluZV9zaW5jZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLwoLc3RyYXlfc2luY2UYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBnJlYXNvbhgHIAEoCRIRCglwZWVyX3VybHMYFCADKAki6QEKFU1hY2hpbmVBc3NpZ25tZW50U3BlYxIPCgdjbHVzdGVyGAEgASgJEhIKCm1lbWJlcnNoaXAYAiABKAkSPwoJdmFyaWFibGVzGAMgAygLMiwuYmF0dXRhLk1hY2hpbmVBc3NpZ25tZW50U3BlYy5WYXJpYWJsZXNFbnRyeRITCgtpc19wcm92aWRlZBgEIAEoCBIOCgZyZWFzb24YBSABKAkSEwoLcmVhc29uX2NvZGUYBiABKAkaMAoOVmFyaWFibGVzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4AWIGcHJvdG8z", [file_google_protobuf_timestamp]);
+  fileDesc("ChdiYXR1dGEvbWVtYmVyc2hpcC5wcm90bxIGYmF0dXRhIp4CChhNYWNoaW5lU2V0QWxsb2NhdGlvblNwZWMSDgoGd2FudGVkGAEgASgNEg8KB21pc3NpbmcYAiABKA0SDgoGcmVhc29uGAMgASgJEg8KB21pc2ZpdHMYBCADKAkSDgoGZm9ybWVyGAUgAygJEhgKEGRlcGFydHVyZV9yZWFzb24YBiABKAkSHQoVZGVwYXJ0dXJlX3JlYXNvbl9jb2RlGAcgASgJEhwKD3VubmFtZWRfc3VycGx1cxgIIAEoDUgAiAEBEhMKC2lzX3NldHRsaW5nGAkgASgIEjAKEGNvdW50ZWRfcmVtb3ZhbHMYCiADKAsyFi5iYXR1dGEuQ291bnRlZFJlbW92YWxCEgoQX3VubmFtZWRfc3VycGx1cyLAAQoOQ291bnRlZFJlbW92YWwSDwoHbWFjaGluZRgBIAEoCRItCglqb2luZWRfYXQYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi0KCXBhc3NlZF9hdBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKwoHbGVmdF9hdBgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKaXNfcmVzaXplZBgFIAEoCCI9ChJQZW5kaW5nUmVtb3ZhbFNwZWMSEgoKc3RhcnRlZF9tcxgBIAEoAxITCgtpc19jYW5jZWxlZBgCIAEoCCJbCg5FdGNkUm9zdGVyU3BlYxIpCgdtZW1iZXJzGAEgAygLMhguYmF0dXRhLkV0Y2RSb3N0ZXJNZW1iZXISDQoFZXJyb3IYAiABKAkSDwoHcmVtb3ZlZBgDIAMoCSLcAQoQRXRjZFJvc3Rlck1lbWJlchIKCgJpZBgBIAEoCRIQCghob3N0bmFtZRgCIAEoCRISCgppc19sZWFybmVyGAMgASgIEg8KB21hY2hpbmUYBCABKAkSMQoNbWFjaGluZV9zaW5jZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLwoLc3RyYXlfc2luY2UYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBnJlYXNvbhgHIAEoCRIRCglwZWVyX3VybHMYFCADKAki6QEKFU1hY2hpbmVBc3NpZ25tZW50U3BlYxIPCgdjbHVzdGVyGAEgASgJEhIKCm1lbWJlcnNoaXAYAiABKAkSPwoJdmFyaWFibGVzGAMgAygLMiwuYmF0dXRhLk1hY2hpbmVBc3NpZ25tZW50U3BlYy5WYXJpYWJsZXNFbnRyeRITCgtpc19wcm92aWRlZBgEIAEoCBIOCgZyZWFzb24YBSABKAkSEwoLcmVhc29uX2NvZGUYBiABKAkaMAoOVmFyaWFibGVzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4AWIGcHJvdG8z", [file_google_protobuf_timestamp]);
 
 /**
  * The difference between the desired and the actual machines of a machine set.
@@ -153,6 +153,34 @@ export const CountedRemovalSchema: GenMessage<CountedRemoval> = /*@__PURE__*/
   messageDesc(file_batuta_membership, 1);
 
 /**
+ * A removal or replacement of a machine that has been asked for.
+ *
+ * @generated from message batuta.PendingRemovalSpec
+ */
+export type PendingRemovalSpec = Message<"batuta.PendingRemovalSpec"> & {
+  /**
+   * Identifies the removal. A later one of the same machine has a higher number.
+   *
+   * @generated from field: int64 started_ms = 1;
+   */
+  startedMs: bigint;
+
+  /**
+   * The removal was canceled, and the machine's Node may not show that yet.
+   *
+   * @generated from field: bool is_canceled = 2;
+   */
+  isCanceled: boolean;
+};
+
+/**
+ * Describes the message batuta.PendingRemovalSpec.
+ * Use `create(PendingRemovalSpecSchema)` to create a new message.
+ */
+export const PendingRemovalSpecSchema: GenMessage<PendingRemovalSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_membership, 2);
+
+/**
  * The etcd members of a cluster and the machines that run them.
  *
  * @generated from message batuta.EtcdRosterSpec
@@ -183,7 +211,7 @@ export type EtcdRosterSpec = Message<"batuta.EtcdRosterSpec"> & {
  * Use `create(EtcdRosterSpecSchema)` to create a new message.
  */
 export const EtcdRosterSpecSchema: GenMessage<EtcdRosterSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_membership, 2);
+  messageDesc(file_batuta_membership, 3);
 
 /**
  * A member of etcd.
@@ -249,7 +277,7 @@ export type EtcdRosterMember = Message<"batuta.EtcdRosterMember"> & {
  * Use `create(EtcdRosterMemberSchema)` to create a new message.
  */
 export const EtcdRosterMemberSchema: GenMessage<EtcdRosterMember> = /*@__PURE__*/
-  messageDesc(file_batuta_membership, 3);
+  messageDesc(file_batuta_membership, 4);
 
 /**
  * The values of a machine's variables that come from a host name pattern or an address pool.
@@ -301,5 +329,5 @@ export type MachineAssignmentSpec = Message<"batuta.MachineAssignmentSpec"> & {
  * Use `create(MachineAssignmentSpecSchema)` to create a new message.
  */
 export const MachineAssignmentSpecSchema: GenMessage<MachineAssignmentSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_membership, 4);
+  messageDesc(file_batuta_membership, 5);
 
