@@ -13,6 +13,7 @@
 import { explainCluster } from "../../../server/view/explain/cluster.ts";
 import type { SimulationResult } from "../simulation.ts";
 import { Advice } from "./advice.ts";
+import { writeTooSmallSize } from "./bare_sizes.ts";
 import { createCluster } from "./cluster.ts";
 import { disturb, endFaults, startOperation, undoSomething } from "./events.ts";
 import { operateWithoutFaults } from "./faultless.ts";
@@ -67,6 +68,7 @@ export async function simulateSafety(seed: number, steps = 120): Promise<Simulat
     await run.rest();
     site.isFaultless = false;
     const lastOperation = world.problems.length === 0 ? world.profile.lastOperation : "none";
+    if (lastOperation === "none" && world.problems.length === 0) await writeTooSmallSize(site);
     if (lastOperation === "deletion") await deleteCluster(site, run.advice);
     if (lastOperation === "etcd restore") {
       await restoreEtcd(site);
