@@ -22,6 +22,7 @@ import {
   KubernetesStatus,
   NodeMetadataStatus,
 } from "./nodes.ts";
+import { PendingRemoval } from "./pending_removal.ts";
 import { ClusterWorkloadProxyStatus, ExposedService, KubernetesServices } from "./services.ts";
 import { KubernetesRelease, KubernetesReleaseList } from "./kubernetes_release.ts";
 import { KubernetesSession, KubernetesToken } from "./session.ts";
@@ -47,6 +48,7 @@ export const KUBERNETES_TYPES: readonly ResourceType[] = [
   KubernetesManifestGroup,
   KubernetesManifestGroupStatus,
   KubernetesNodeAuditResult,
+  PendingRemoval,
   NodeMetadataStatus,
   KubernetesRollout,
   KubernetesServices,

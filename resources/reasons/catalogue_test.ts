@@ -68,6 +68,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     AddressPoolExhausted HelmHookFailed MachineVariableMissing OverlayChanged
     CustomInstallerReplaced ImageArgumentsIgnored ImageLosesArguments ImageLosesExtensions
     CommandLineTooLong JoinCaMissing MachineCannotRejoin MachineInUnknownCluster
+    RemovalWasCanceled
     ImageLosesOverlay JoinUrlNotServed SecureBootSignerChanged UnrequestedDowngrade
     BackupLocationUnavailable ConfigLost ConfigRollbackOverdue
     DiskEncryptionUnsafe DiskKeyRefused

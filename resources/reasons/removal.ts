@@ -83,6 +83,20 @@ export const RemovalReason = defineReasons({
       Fitted.releaseLeaving,
     ],
   },
+  RemovalWasCanceled: {
+    severity: "actionRequired",
+    message: () =>
+      "the machine's Node shows that this removal was canceled, so the server's state is older than " +
+      'the cluster; cancel it again, and start the server once with "--after-restore"',
+    description:
+      "The server's disk or etcd was restored from a snapshot that still has a removal " +
+      "which a user has canceled since.",
+    remedies: [{
+      ...Fitted.cancelRemovals,
+      description:
+        "Cancel the removal again. If the machine is to leave after all, remove it afterwards.",
+    }],
+  },
   ConfigReturnsAfterReset: {
     severity: "actionRequired",
     message: () =>

@@ -42,6 +42,7 @@ const HIDDEN = [
   "NodeUniqueTokens.omni.sidero.dev",
   "NotificationAlerts.batuta.altlinux.org",
   "NotificationMessages.batuta.altlinux.org",
+  "PendingRemovals.batuta.altlinux.org",
   "PreservedBackups.batuta.altlinux.org",
   "ReleasedDisks.batuta.altlinux.org",
   "ResolvedNames.batuta.altlinux.org",

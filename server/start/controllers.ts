@@ -8,6 +8,7 @@ import { startBalancers } from "./balancers.ts";
 import { unplannedRemovalReconciler } from "../../controllers/clusters/allocation/unplanned_removals.ts";
 import { assignmentReconciler } from "../../controllers/config/generate/assignments.ts";
 import type { Reconciler } from "../../lib/cosi/engine/reconciler.ts";
+import { canceledRemovalReconciler } from "../../controllers/kubernetes/canceled_removals.ts";
 import { rolloutTaintReconciler } from "../../controllers/kubernetes/rollout_taint.ts";
 import { createNodePort } from "../../controllers/clusters/allocation/node_port.ts";
 import { type Adapters, controllerCatalogue } from "../../controllers/catalogue.ts";
@@ -140,6 +141,7 @@ function reconcilersOf(
   return [
     assignmentReconciler(state),
     unplannedRemovalReconciler(state, { nodes: createNodePort(state), clock }),
+    canceledRemovalReconciler(state, { kubernetes, clock }),
     rolloutTaintReconciler(state, { kubernetes, watches, clock }),
   ];
 }

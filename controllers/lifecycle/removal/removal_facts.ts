@@ -78,6 +78,8 @@ import {
 } from "../../../resources/backup/restore_check.ts";
 import { isReleased } from "../../../resources/cluster/release.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
+import { PendingRemoval } from "../../../resources/kubernetes/pending_removal.ts";
+import { findLostCancellation } from "./lost_cancellation.ts";
 import { REJOIN_FAULT } from "./rejoin_guard.ts";
 
 /** Inputs that are read only for machines that are being removed. */
@@ -88,7 +90,7 @@ export const REMOVAL_INPUTS = {
   set: quiet(parent(MachineSet, LABEL_MACHINE_SET)),
   disruption: unread(one(MachineDisruption)),
   request: quiet(one(DisruptionRequest)),
-  ofSet: lookup(MachineSetSlots, MachineSetNode, ClusterDisruptions),
+  ofSet: lookup(MachineSetSlots, MachineSetNode, ClusterDisruptions, PendingRemoval),
   // Triggers no reconcile: a call that fails because of this status is retried anyway.
   bootstrap: lookup(ClusterBootstrapStatus),
   policy: lookup(RiskPolicy),
@@ -227,7 +229,7 @@ export async function gatherRemovalFacts(
   return {
     check: step > RemovalStep.RESET
       ? UNCHECKED
-      : await runFinalCheck(machine, { ...intent, rejoin }, { ports, reader, signal }),
+      : await checkRemoval(machine, node, { ...intent, rejoin }, { ports, reader, signal }),
     hasChecks,
     isQueued: (await reader.find(MachineDisruption, machine.metadata.id))?.spec.step ===
       DisruptionStep.QUEUED,
@@ -251,6 +253,24 @@ export async function gatherRemovalFacts(
     node,
     dataDisks: request && isRequestFor(machine, request) ? request.spec.dataDisks : [],
   };
+}
+
+/** The final check. Until its point of no return, a removal is also held by a cancellation that the state lacks. */
+async function checkRemoval(
+  machine: Resource<typeof ClusterMachine>,
+  node: MachineNode | undefined,
+  intent: Intent,
+  context: Omit<FinalCheckContext, "reader"> & { readonly reader: ReaderOf<typeof REMOVAL_INPUTS> },
+): Promise<FinalCheck> {
+  const { ports: { kubernetes, clock }, reader, signal } = context;
+  const check = await runFinalCheck(machine, intent, context);
+  const isFinal = machine.metadata.phase !== "running" || intent.operation === "release" ||
+    intent.operation === "deleteCluster";
+  if (check.refusal !== undefined || isFinal) return check;
+  const pending = await reader.find(PendingRemoval, machine.metadata.id);
+  const nowMs = clock.nowMs();
+  const refusal = await findLostCancellation(pending, node, { kubernetes, nowMs, signal });
+  return { ...check, refusal };
 }
 
 /** The row of the guard table for the next call. A machine that has accepted a reset is drained. */

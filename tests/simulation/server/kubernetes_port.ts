@@ -13,6 +13,7 @@ import {
   type Tree,
   valueAt,
 } from "../../../adapters/kubernetes/objects.ts";
+import type { NodeMetadataCalls } from "../../../adapters/kubernetes/node_metadata.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { endpointOf } from "../evidence_ports.ts";
 import { probeClientOf } from "../../support/probe_client.ts";
@@ -30,6 +31,7 @@ export function kubernetesPort(
   network: Network,
 ):
   & DrainPort
+  & NodeMetadataCalls
   & ProbePorts["kubernetes"]
   & EvidencePorts["kubernetes"]
   & Pick<
@@ -84,6 +86,17 @@ export function kubernetesPort(
       }),
     readPodCa: (target) => read(target, () => reachableOf(target)[0]?.config?.issuingCa ?? ""),
     resyncApiService: (target) => write(target, () => {}),
+    readNodeMetadata: (target, name) =>
+      read(target, () => {
+        const labels = world.findNode(name)?.labels;
+        return labels && { name, resourceVersion: "", labels, taints: [] };
+      }),
+    patchNodeMetadata: (target, { name, labels }) =>
+      write(target, () => {
+        const node = world.findNode(name);
+        if (node === undefined) throw NO_NODE;
+        node.labels = { ...node.labels, ...labels };
+      }),
     deleteNode: (target, name) =>
       write(target, () => nodes.delete(world.findNode(name)?.machine.id ?? "")),
     setUnschedulable: (target, name, isCordoned) =>

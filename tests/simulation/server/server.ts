@@ -21,6 +21,7 @@ import type { Service } from "../../../lib/rpc/grpc/service.ts";
 import { ENGINE_STATUS_TYPES } from "../../../server/start/engine_status.ts";
 import { Adapters } from "./adapters.ts";
 import { unplannedRemovalReconciler } from "../../../controllers/clusters/allocation/unplanned_removals.ts";
+import { canceledRemovalReconciler } from "../../../controllers/kubernetes/canceled_removals.ts";
 import { createPorts, type Ports } from "./ports.ts";
 import { CLUSTER, type World } from "../world/world.ts";
 import type { Judge, Network } from "./network.ts";
@@ -106,6 +107,7 @@ export class Server {
       reconcilers: [
         this.adapters.admission.claimants,
         unplannedRemovalReconciler(world.state, { nodes: this.api.nodePort, clock }),
+        canceledRemovalReconciler(state, ports),
         restoreCheckReconciler({ ...ports, state: world.state, log: silentLogger }),
       ],
       ...world.publishesWaits && { shows: ENGINE_STATUS_TYPES },

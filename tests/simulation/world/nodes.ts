@@ -25,6 +25,8 @@ export class Node {
   readonly components: Components;
   readonly cluster: string | undefined;
   isCordoned = false;
+  /** The labels that the server has set. */
+  labels: Readonly<Record<string, string | null>> = {};
   /** Since when the server wants it cordoned, even if a user has lifted the cordon in between. */
   cordonedMs: number | undefined;
   /** A PodDisruptionBudget refuses the eviction of its application. */
@@ -77,7 +79,7 @@ export class Node {
   toObject(): Tree {
     const status = this.components.isNodeReady ? "True" : "Unknown";
     return {
-      metadata: { name: this.machine.nodeName },
+      metadata: { name: this.machine.nodeName, labels: this.labels },
       spec: { unschedulable: this.isCordoned },
       status: {
         conditions: [{ type: "Ready", status }, {
