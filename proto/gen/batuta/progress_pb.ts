@@ -559,8 +559,8 @@ export type Operation_Action = Message<"batuta.Operation.Action"> & {
    * "revert": ChangeSetService.Run with a RevertOperation of `change`.
    * "retry-upgrade", "abort-upgrade": ChangeSetService.Run with an UpgradeOperation.
    * "accept-risk": create the RiskAcknowledgement whose ID is the target.
-   * "uncordon", "return-to-service", "cancel-reboot": call MachineOperationService for each
-   * target, a machine's UUID.
+   * "uncordon", "return-to-service", "release", "cancel-reboot", "cancel-removal",
+   * "cancel-replacement": call MachineOperationService for each target, a machine's UUID.
    * "unlock-cluster": remove the cluster's lock.
    * "skip", "start-now", "pause-rollout", "resume-rollout", "resume-all", "undo": see `operation`.
    * A client shows `command` for a kind that it does not know.

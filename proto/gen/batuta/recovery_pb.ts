@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/recovery.proto.
  */
 export const file_batuta_recovery: GenFile = /*@__PURE__*/
-  fileDesc("ChViYXR1dGEvcmVjb3ZlcnkucHJvdG8SBmJhdHV0YSKcAQoQRXRjZFJlY292ZXJ5U3BlYxIPCgdyZXF1ZXN0GAEgASgJEhAKCHNuYXBzaG90GAIgASgJEg4KBnNvdXJjZRgDIAEoCRIPCgd3aXRob3V0GAQgAygJEg8KB2RyeV9ydW4YBSABKAgSDwoHbm9fY29weRgGIAEoCBIRCglpc19sYXRlc3QYByABKAgSDwoHcmVzdGFydBgIIAEoCCJsChJFdGNkUmVjb3ZlcnlBbnN3ZXISDwoHcmVxdWVzdBgBIAEoCRIQCghwcm9ibGVtcxgCIAMoCRIQCghmaW5kaW5ncxgDIAMoCRINCgVzdGVwcxgEIAMoCRISCgppc19ydW5uaW5nGAUgASgIIpQEChZFdGNkUmVjb3ZlcnlTdGF0dXNTcGVjEioKBmFuc3dlchgBIAEoCzIaLmJhdHV0YS5FdGNkUmVjb3ZlcnlBbnN3ZXISMwoFcGhhc2UYAiABKA4yJC5iYXR1dGEuRXRjZFJlY292ZXJ5U3RhdHVzU3BlYy5QaGFzZRIOCgZyZWFzb24YAyABKAkSKwoHc3RhcnRlZBgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIc25hcHNob3QYBSABKAkSDgoGc291cmNlGAYgASgJEg0KBXNhdmVkGAcgASgJEg0KBWZpcnN0GAggASgJEg0KBXN0YWxlGAkgAygJEhUKDXN0YWxlX21lbWJlcnMYCiADKAQSDwoHd2l0aG91dBgLIAMoCRIXCg9taXNzZWRfa3ViZWxldHMYDCADKAkSFQoNZWFybGllcl9zYXZlZBgNIAMoCRIQCghhZG1pdHRlZBgOIAEoCRIwCgxzdGVwX3N0YXJ0ZWQYDyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCWlzX2xhdGVzdBgQIAEoCCJeCgVQaGFzZRIICgROT05FEAASCgoGU0FWSU5HEAESCgoGV0lQSU5HEAISDQoJUkVTVE9SSU5HEAMSCwoHSk9JTklORxAEEggKBERPTkUQBRINCglBQkFORE9ORUQQBmIGcHJvdG8z", [file_google_protobuf_timestamp]);
+  fileDesc("ChViYXR1dGEvcmVjb3ZlcnkucHJvdG8SBmJhdHV0YSKzAQoQRXRjZFJlY292ZXJ5U3BlYxIPCgdyZXF1ZXN0GAEgASgJEhAKCHNuYXBzaG90GAIgASgJEg4KBnNvdXJjZRgDIAEoCRIPCgd3aXRob3V0GAQgAygJEg8KB2RyeV9ydW4YBSABKAgSDwoHbm9fY29weRgGIAEoCBIRCglpc19sYXRlc3QYByABKAgSDwoHcmVzdGFydBgIIAEoCBIVCg1uYW1lc19idXR0b25zGAkgASgIImwKEkV0Y2RSZWNvdmVyeUFuc3dlchIPCgdyZXF1ZXN0GAEgASgJEhAKCHByb2JsZW1zGAIgAygJEhAKCGZpbmRpbmdzGAMgAygJEg0KBXN0ZXBzGAQgAygJEhIKCmlzX3J1bm5pbmcYBSABKAgiqwQKFkV0Y2RSZWNvdmVyeVN0YXR1c1NwZWMSKgoGYW5zd2VyGAEgASgLMhouYmF0dXRhLkV0Y2RSZWNvdmVyeUFuc3dlchIzCgVwaGFzZRgCIAEoDjIkLmJhdHV0YS5FdGNkUmVjb3ZlcnlTdGF0dXNTcGVjLlBoYXNlEg4KBnJlYXNvbhgDIAEoCRIrCgdzdGFydGVkGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghzbmFwc2hvdBgFIAEoCRIOCgZzb3VyY2UYBiABKAkSDQoFc2F2ZWQYByABKAkSDQoFZmlyc3QYCCABKAkSDQoFc3RhbGUYCSADKAkSFQoNc3RhbGVfbWVtYmVycxgKIAMoBBIPCgd3aXRob3V0GAsgAygJEhcKD21pc3NlZF9rdWJlbGV0cxgMIAMoCRIVCg1lYXJsaWVyX3NhdmVkGA0gAygJEhAKCGFkbWl0dGVkGA4gASgJEjAKDHN0ZXBfc3RhcnRlZBgPIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJaXNfbGF0ZXN0GBAgASgIEhUKDW5hbWVzX2J1dHRvbnMYESABKAgiXgoFUGhhc2USCAoETk9ORRAAEgoKBlNBVklORxABEgoKBldJUElORxACEg0KCVJFU1RPUklORxADEgsKB0pPSU5JTkcQBBIICgRET05FEAUSDQoJQUJBTkRPTkVEEAZiBnByb3RvMw", [file_google_protobuf_timestamp]);
 
 /**
  * A request to recover the etcd of a cluster on its existing machines.
@@ -81,6 +81,13 @@ export type EtcdRecoverySpec = Message<"batuta.EtcdRecoverySpec"> & {
    * @generated from field: bool restart = 8;
    */
   restart: boolean;
+
+  /**
+   * Messages name the controls of the web interface, and not the flags of `batuta ctl`.
+   *
+   * @generated from field: bool names_buttons = 9;
+   */
+  namesButtons: boolean;
 };
 
 /**
@@ -245,6 +252,13 @@ export type EtcdRecoveryStatusSpec = Message<"batuta.EtcdRecoveryStatusSpec"> & 
    * @generated from field: bool is_latest = 16;
    */
   isLatest: boolean;
+
+  /**
+   * As in the request.
+   *
+   * @generated from field: bool names_buttons = 17;
+   */
+  namesButtons: boolean;
 };
 
 /**
