@@ -54,6 +54,7 @@ import { predictIneffectiveChecks, predictRemovedChecks, runNewChecks } from "./
 import { predictHeldChanges } from "./held_changes.ts";
 import { predictUntestedTalos } from "./untested_talos.ts";
 import { predictUrgentEffects } from "./urgent.ts";
+import { predictAccess } from "./access.ts";
 import { predictInheritance, predictLeftovers } from "./orphans.ts";
 import { predictFailedPatches } from "./failed_patches.ts";
 import { predictJoinTransport } from "./join_transport.ts";
@@ -114,6 +115,7 @@ export async function forecast(
     ...predictUntestedTalos(context),
     ...predictJoinTransport(context),
     ...predictLeftovers(context),
+    ...await predictAccess(context),
     ...await predictUpgradeChecks(context),
     ...await predictUnknownExtensions(context),
     ...await predictUnconfiguredExtensions(context, configs),
