@@ -35,6 +35,7 @@ export const EtcdRecovery = defineResource({
       noCopy: reader,
       isLatest: reader,
       restart: reader,
+      namesButtons: reader,
     },
   }),
   ephemeral: true,

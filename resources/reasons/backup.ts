@@ -97,7 +97,11 @@ export const BackupReason = defineReasons({
     description: "The server cannot use the directory or S3 bucket that stores etcd backups.",
     remedies: [{
       description:
-        "For a folder, check its free space and its permissions. For a bucket, set the right AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and store the bucket again.",
+        "If the server cannot reach the bucket, check that its service runs, and its endpoint and network. For a folder, check its free space and its permissions.",
+      loss: NO_LOSS,
+    }, {
+      description:
+        "If the bucket refuses the keys, set the right AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and store the bucket again.",
       command: "batuta ctl backup bucket BUCKET --s3-endpoint URL",
       loss: NO_LOSS,
     }],

@@ -11,6 +11,7 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import type { StoredBackup } from "../../../adapters/backups/archive.ts";
 import { CodedError, formatError } from "../../../lib/base/errors.ts";
 import { listenedMs, type Moment, momentOf } from "../../../lib/base/listening.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
@@ -118,9 +119,7 @@ export function etcdBackupStatusController(ports: Ports): Controller {
           ? findLast(ports, facts, signal)
           : backUp(ports, cluster, facts, signal));
       } catch (error) {
-        // Clients read the outcome from the status, and the schedule says when to try again.
-        const lastBackupAttempt = timestampFromMs(ports.clock.nowMs());
-        return { status: Status.Error, error: formatError(error), lastBackupAttempt };
+        return failureOf(ports, error);
       }
     },
   });
@@ -184,7 +183,10 @@ function planEtcdBackupStatus(
     : spec.status === Status.Error
     ? retryMs(spec, intervalMs)
     : 0;
-  const retryAfterMs = Math.max(dueMs(cluster.metadata.id, spec, intervalMs), earliestMs) - nowMs;
+  // A new location gets its first backup at once, even if the earlier one has a recent backup.
+  const isUnused = spec.status === Status.Unknown && !isPostponed;
+  const regularMs = isUnused ? 0 : dueMs(cluster.metadata.id, spec, intervalMs);
+  const retryAfterMs = Math.max(regularMs, earliestMs) - nowMs;
   const mayWork = spec.status === Status.Error && isCorrected(spec, facts.bucketWrittenMs, nowMs);
   if (retryAfterMs <= 0 || mayWork) return begin(true);
   if (isPostponed) return { ...write, spec, retryAfterMs, waiting };
@@ -203,10 +205,30 @@ async function findLast(
 ) {
   const [archive, { uuid }] = openBackupTarget(ports, backupTarget);
   // Ignore backups dated in the future, so that they do not postpone the next backup.
-  const last = markSafetyCopies(await archive.list(uuid, signal), recovery)
-    .find(({ createdMs, isSafetyCopy }) => createdMs <= nowMs && !isSafetyCopy);
-  const time = last && timestampFromMs(last.createdMs);
-  return time && { status: Status.Ok, lastBackupTime: time, lastBackupAttempt: time };
+  const timeOfLast = (backups: readonly StoredBackup[]) => {
+    const last = markSafetyCopies(backups, recovery)
+      .find(({ createdMs, isSafetyCopy }) => createdMs <= nowMs && !isSafetyCopy);
+    return last && timestampFromMs(last.createdMs);
+  };
+  // The folder that a bucket has replaced still has backups that can be restored.
+  const findEarlier = async () =>
+    archive.kind === "s3"
+      ? timeOfLast((await archive.listRestorable(uuid, signal)).backups)
+      : undefined;
+  try {
+    const time = timeOfLast(await archive.list(uuid, signal));
+    return time
+      ? { status: Status.Ok, lastBackupTime: time, lastBackupAttempt: time }
+      : { lastBackupTime: await findEarlier() };
+  } catch (error) {
+    return { ...failureOf(ports, error), lastBackupTime: await findEarlier() };
+  }
+}
+
+/** Clients read the outcome from the status, and the schedule says when to try again. */
+function failureOf({ clock }: Ports, error: unknown) {
+  const lastBackupAttempt = timestampFromMs(clock.nowMs());
+  return { status: Status.Error, error: formatError(error), lastBackupAttempt };
 }
 
 /**

@@ -90,6 +90,26 @@ Deno.test("a failed backup is repeated at once when the bucket's settings are wr
   );
 });
 
+Deno.test("the last backup is that of the folder until a bucket has one, even if the bucket fails", async () => {
+  const backups = [{ name: "local", createdMs: systemClock.nowMs() - 60_000, sizeBytes: 1 }];
+  const listRestorable = () => Promise.resolve({ backups, error: "" });
+  for (const list of [() => Promise.resolve([]), () => Promise.reject(new Error("refused"))]) {
+    await using harness = startHarness(etcdBackupStatusController({
+      ...NO_BACKUPS,
+      clock: systemClock,
+      findArchive: () => ({ ...EMPTY, kind: "s3", list, listRestorable }) as Archive,
+      retention: { last: 0, daily: 0, weekly: 0, monthly: 0 },
+    }));
+    await bootstrap(harness);
+    const { spec } = await harness.eventually(
+      EtcdBackupStatus,
+      "c",
+      ({ spec }) => ok(spec.lastBackupAttempt, "the bucket is tried at once"),
+    );
+    strictEqual(instantMs(spec.lastBackupTime), backups[0]?.createdMs);
+  }
+});
+
 Deno.test("a backup prefers followers, and takes a corrupt member only if there is no other", () => {
   const rest = { leader: 1n, raftIndex: 1n, isLearner: false, version: "", members: [] };
   const orderOf = (...corrupt: boolean[]) =>

@@ -37,6 +37,7 @@ import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statu
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
+import { restoreAdviceOf } from "../../../resources/backup/restore_options.ts";
 import { answerRequest, type RequestFacts } from "./recovery_answer.ts";
 import { isOpen, planRecovery, type RecoveryAction } from "./recovery_plan.ts";
 import {
@@ -186,6 +187,7 @@ function planEtcdRecoveryStatus(
     started: timestampFromMs(nowMs),
     snapshot: asked.snapshot,
     isLatest: asked.isLatest,
+    namesButtons: asked.namesButtons,
     source,
     without: seen.filter(({ state }) => state === "away").map(({ id }) => id),
     stale: [...facts.stale],
@@ -237,9 +239,10 @@ async function act(
     return { saved: name, snapshot: snapshot || name };
   } catch (error) {
     signal.throwIfAborted();
+    const advice = restoreAdviceOf(current?.spec ?? {});
     const way = snapshot === ""
-      ? "use --from to choose another member"
-      : "use --no-copy to continue without saving the current data";
+      ? `use ${advice.source} to choose another member`
+      : `${advice.noCopy} to continue without saving the current data`;
     return {
       phase: Phase.ABANDONED,
       stale: [...stale],

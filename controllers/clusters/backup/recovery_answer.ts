@@ -15,6 +15,7 @@ import {
   EtcdRecoveryStatusSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/recovery_pb.ts";
 import { isRestoring } from "../../../resources/backup/etcd_recovery.ts";
+import { restoreAdviceOf } from "../../../resources/backup/restore_options.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
 import { describe, hasData, isVoting, type SurveyedMachine } from "./survey.ts";
@@ -97,7 +98,7 @@ function runsWithoutReachable(seen: readonly SurveyedMachine[]): boolean {
 
 function findProblems(
   { metadata }: Resource<typeof Cluster>,
-  { snapshot, source, without, restart }: EtcdRecoverySpec,
+  { snapshot, source, without, restart, namesButtons }: EtcdRecoverySpec,
   { seen, isBootstrapped, storeError, run }: RequestFacts,
   holders: readonly SurveyedMachine[],
 ): string[] {
@@ -108,6 +109,7 @@ function findProblems(
     id && !seen.some((each) => each.id === id)
   );
   const hasQuorum = seen.some(isVoting);
+  const advice = restoreAdviceOf({ namesButtons });
   return [
     storeError,
     whyNoRestore(seen),
@@ -123,7 +125,7 @@ function findProblems(
     starting.length > 0 && `still starting: ${idsOf(starting)}; try again when they have started`,
     unexcused.length > 0 &&
     "unreachable control planes still have the old etcd data: reconnect them, or power them " +
-      `off and add --without ${unexcused.map(({ id }) => id).join(",")}`,
+      `off and ${advice.without(unexcused.map(({ id }) => id))}`,
     hasQuorum && runsWithoutReachable(seen) &&
     `etcd still runs on ${
       idsOf(away)
@@ -140,7 +142,9 @@ function findProblems(
       ? "no control plane has data: restore a backup"
       : `${source} has no etcd data to recover from`),
     snapshot === "" && !hasQuorum && holders.length > 1 && holders.some(({ member }) => !member) &&
-    `cannot determine which of ${idsOf(holders)} has the newest data: choose one with --from`,
+    `cannot determine which of ${
+      idsOf(holders)
+    } has the newest data: choose one with ${advice.source}`,
   ].filter((problem) => typeof problem === "string");
 }
 

@@ -77,6 +77,8 @@ Deno.test("answerRequest() refuses requests that could lose data", () => {
     [ask([-5, -5, "empty"], {}), /has its quorum/],
     [ask([5, "away", "away"], { without: ["b"] }), /--without c$/],
     [ask([5, "data", "empty"], {}), /choose one with --from/],
+    [ask([5, "data", "empty"], { namesButtons: true }), /choose one with "Source member"/],
+    [ask([5, "away"], { namesButtons: true }), /off and select "continue without it"/],
     [ask([5, "starting", "empty"], {}), /still starting: b/],
     [ask(["empty"], {}), /restore a backup/],
     [ask([5], { source: "x" }), /not a control plane of this cluster: x/],

@@ -43,5 +43,5 @@ export function whyNoRestore(seen: readonly SurveyedMachine[]): string | undefin
   );
   return silent &&
     `${silent.id} reports no EtcdMembershipStatus, so etcd might be wiped and not start again: ` +
-      `correct its etcd settings and addresses, or power it off and add --without ${silent.id}, or ${BY_HAND}`;
+      `correct its etcd settings and addresses, or power it off and continue without it, or ${BY_HAND}`;
 }

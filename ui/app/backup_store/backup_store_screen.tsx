@@ -226,7 +226,7 @@ export function BackupStoreScreen() {
       <Load of={remote} what="the backup store">
         {() => <Bucket />}
       </Load>
-      <ClusterBackups />
+      <ClusterBackups isStoreFailing={Boolean(error)} />
     </Page>
   );
 }

@@ -33,8 +33,8 @@ const COLUMNS: readonly Column<Row>[] = [
   { title: "Error", cell: ({ error }) => error, grow: 3, isSpare: true },
 ];
 
-/** Renders nothing without clusters. */
-export function ClusterBackups() {
+/** Renders nothing without clusters. While the store fails, each cluster would repeat its error. */
+export function ClusterBackups({ isStoreFailing }: { readonly isStoreFailing: boolean }) {
   const { navigate } = useHost();
   const lastBackupOf = useLastBackups();
   const statuses = new Map(
@@ -52,7 +52,7 @@ export function ClusterBackups() {
         rows={rows}
         idOf={({ id }) =>
           id}
-        columns={COLUMNS}
+        columns={isStoreFailing ? COLUMNS.slice(0, -1) : COLUMNS}
         onOpen={({ id }) =>
           navigate(path`/clusters/${id}?tab=backups`)}
       />

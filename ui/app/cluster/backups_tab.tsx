@@ -135,7 +135,7 @@ function Backups({ id, view }: { readonly id: string; readonly view: LiveView })
       )}
       {status?.error && (
         <Notice tone="attention" title="The last backup failed">
-          <Text value={status.error} />
+          <Text value={fault ? "See the error above." : status.error} />
         </Notice>
       )}
       <Card

@@ -5,6 +5,7 @@
 import { useState } from "react";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import type { EtcdBackupSpec } from "../../../proto/gen/omni/specs_pb.ts";
+import { RESTORE_LABELS } from "../../../resources/backup/restore_options.ts";
 import { Checkbox, Select } from "../../core/parts/form.tsx";
 import { ClusterProgress } from "../progress/cluster_progress.tsx";
 import { useMembers } from "./cluster_view.ts";
@@ -71,7 +72,7 @@ export function RestoreDialog({ id, snapshot, backups, isRunning, onClose }: Res
               }))}
             />
             <Checkbox
-              label="Back up the current data first"
+              label={RESTORE_LABELS.copy}
               value={!options.noCopy}
               onChange={(isSaved) => setOptions({ ...options, noCopy: !isSaved })}
             />
@@ -79,7 +80,7 @@ export function RestoreDialog({ id, snapshot, backups, isRunning, onClose }: Res
         )
         : (
           <Select
-            label="Source member"
+            label={RESTORE_LABELS.source}
             value={options.source}
             onChange={(source) => setOptions({ ...options, source })}
             options={[
@@ -99,7 +100,7 @@ export function RestoreDialog({ id, snapshot, backups, isRunning, onClose }: Res
         .map((row) => (
           <Checkbox
             key={row.id}
-            label={`${row.name} is powered off: continue without it`}
+            label={`${row.name} ${RESTORE_LABELS.without}`}
             value={options.without.includes(row.id)}
             onChange={(isOff) =>
               setOptions({

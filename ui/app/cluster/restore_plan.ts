@@ -41,7 +41,7 @@ async function requestRecovery(
   await write(
     api,
     await put(api, EtcdRecovery, id, {
-      spec: { ...options, dryRun, request },
+      spec: { ...options, dryRun, request, namesButtons: true },
       labels: { [LABEL_CLUSTER]: id },
     }),
   );
