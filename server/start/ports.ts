@@ -137,7 +137,8 @@ export async function serveApi(
   { logs, tunnel, sessions, answers, talos: machines }: MachineChannel,
   { planes, proxy: kubernetes, audit }: Gateway,
   runtime: Pick<Runtime, "isIdle" | "progressOf" | "resynced" | "waits">,
-  { service, history, book, factory, changeSets, gitSources, policy, yamlSpecOf }: WritePath,
+  { service, history, book, events, factory, changeSets, gitSources, policy, yamlSpecOf }:
+    WritePath,
 ): Promise<Pick<SignInApis, "adminLink">> {
   const { config, log, decompressor } = context;
   const [{ authorizer }, { requests, changes }] = [apiPort, gitSources];
@@ -145,7 +146,7 @@ export async function serveApi(
   const reading = { policy, yamlSpecOf };
   for (const reason of describeExposure(config, CATALOGUE)) log.warn("api is public", { reason });
   const talosParts = { net: tunnel.net, policy, answers, talos: machines, kubernetes: planes.api };
-  const talos = openTalosAccess(context, apiPort, state, talosParts);
+  const talos = openTalosAccess(context, apiPort, state, { ...talosParts, events });
   const signIn = startSignIn(context, apiPort, state);
   const common = { state, authorizer, clock: systemClock };
   const { handlers, preCheck } = kubernetesUpkeep(authorizer, state, planes, sessions);

@@ -34,9 +34,11 @@ export function openTalosAccess(
   context: Context,
   { authorizer, url, caPem }: ApiPort,
   state: StateCore,
-  { net, ...others }: Pick<OperationParts, "policy" | "answers" | "talos" | "kubernetes"> & {
-    readonly net: TunnelDialer;
-  },
+  { net, ...others }:
+    & Pick<OperationParts, "policy" | "answers" | "talos" | "kubernetes" | "events">
+    & {
+      readonly net: TunnelDialer;
+    },
 ): TalosAccess {
   const { config, cleanup } = context;
   const connections = createMachineConnections(state, net);

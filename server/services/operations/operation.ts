@@ -24,6 +24,7 @@ import {
   type GuardOf,
   type Operation as GuardedOperation,
 } from "../../../controllers/safety/guards/guards.ts";
+import type { EventPages } from "../../changes/history/event_pages.ts";
 import type { Configs } from "../../view/preview/configs.ts";
 import { tearDownWithConsent } from "../../changes/wipe_consent.ts";
 import { createHash } from "node:crypto";
@@ -50,6 +51,8 @@ export interface OperationParts extends MachineAccess {
   /** Probes whether a machine answers. Without it, a connected machine counts as answering. */
   readonly answers?: (machineId: string) => Promise<boolean>;
   readonly clock: Pick<Clock, "nowMs" | "jumpMs">;
+  /** Records who has made a call that writes no resource, and so is not in the change history. */
+  readonly events?: Pick<EventPages, "add">;
 }
 
 /** The context of one operation on one machine. */

@@ -14,6 +14,8 @@ import type { PowerRequest } from "../../../proto/gen/batuta/operations_pb.ts";
 import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
 import { findHold, type Overrides } from "../../../resources/maintenance/hold.ts";
 import { InfraMachineConfig } from "../../../resources/provider/infra_machine.ts";
+import { nameOf } from "../../../resources/auth/names.ts";
+import { storedOf } from "../../changes/events/draft.ts";
 import { switchOn } from "./provider_power.ts";
 import {
   advised,
@@ -192,6 +194,22 @@ export async function powerOn(
   return ["its provider switches it on"];
 }
 
+/** Adds the author of a call to the machine's timeline. As in the change history, Readers see none. */
+function recordCall(operation: Operation, command: "reboot" | "shutdown"): void {
+  const { state, events, authorizer, call, clock, id, cluster = "" } = operation;
+  const principal = authorizer.principalOf(call);
+  const action = `${command === "reboot" ? "rebooted" : "shut down"} ${id}`;
+  const name = peekResource(state, MachineStatus, id)?.spec.network?.hostname ?? "";
+  events?.add(storedOf({
+    ...{ cluster, machine: id, timeMs: clock.nowMs() },
+    kind: "change",
+    reason: command === "reboot" ? "RebootRequested" : "ShutdownRequested",
+    text: `A user ${action}`,
+    ...principal.kind !== "anonymous" &&
+      { operatorText: `${nameOf(principal.identity)} ${action}` },
+  }, { rows: new Map([[id, { name, cluster }]]), secretsOf: () => [] }));
+}
+
 /** Sends the request if its guards pass, and returns its effects on etcd and the Kubernetes API. */
 async function takeDown(
   operation: Operation,
@@ -213,7 +231,7 @@ async function takeDown(
     return clearMachine(operation, row, { pause: hold, window: hold, quorum });
   };
   const sendTo = (machine: ClearedMachine) =>
-    send(machine).catch((error) => {
+    send(machine).then(() => recordCall(operation, command), (error) => {
       throw codeOf(error) === "unimplemented" ? unsupported(operation) : error;
     });
   requireConnected(operation);

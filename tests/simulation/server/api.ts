@@ -42,6 +42,7 @@ import { createCliServices, RETENTION_MS, type ServiceParts } from "./services.t
 import type { Ports } from "./ports.ts";
 import { bootIdService, machineAccess } from "./machine_access.ts";
 import type { Network } from "./network.ts";
+import { EventPages } from "../../../server/changes/history/event_pages.ts";
 import { withRecording } from "../../../server/changes/history/recording.ts";
 import { createPreviewService } from "../../../server/view/preview/service.ts";
 import { createSecretService } from "../../../server/services/secrets/service.ts";
@@ -82,7 +83,8 @@ export function createApi(network: Network, ports: Ports, mayFail: () => void): 
   };
   const book = new ChangeHistory(state, world.serverClock, RETENTION_MS);
   const policy = withRecording(createPolicy(base), { ...base, book });
-  const parts = { ...base, policy, book };
+  const events = new EventPages(state, world.clock, RETENTION_MS);
+  const parts = { ...base, policy, book, events };
   const sources: ConfigSources = { ...ports, patchText: ({ spec }) => spec.data };
   // The simulated cluster has no admission policies.
   const kubernetes = {

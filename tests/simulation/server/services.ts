@@ -13,7 +13,7 @@ import { withDeletionProtection } from "../../../server/changes/unplanned_remova
 import { createRemovals } from "../../../server/api/removals.ts";
 import { createYamlSpecOf } from "../../../server/api/yaml.ts";
 import type { ChangeHistory } from "../../../server/changes/history/change_history.ts";
-import { EventPages } from "../../../server/changes/history/event_pages.ts";
+import type { EventPages } from "../../../server/changes/history/event_pages.ts";
 import { readableChanges } from "../../../server/changes/history/readable.ts";
 import { parseConfig } from "../../../server/config/parse_config.ts";
 import { createGitSourceService } from "../../../server/services/git_sources/service.ts";
@@ -36,6 +36,7 @@ export interface ServiceParts extends
     "authorizer" | "clock" | "decompressor" | "policy" | "runtime" | "signal" | "state"
   > {
   readonly book: ChangeHistory;
+  readonly events: EventPages;
   readonly changes: ChangePort;
   readonly changeSets: SecretServiceOptions["changeSets"];
   readonly requests: SyncRequests;
@@ -71,7 +72,6 @@ export function scanOf(parts: Pick<ServiceParts, "clock" | "signal" | "state">):
 export function createCliServices(parts: ServiceParts): Service[] {
   const { state, policy, clock, decompressor: { decompress } } = parts;
   const yamlSpecOf = createYamlSpecOf(CATALOGUE, decompress);
-  const events = new EventPages(state, clock, RETENTION_MS);
   return [
     createStateService(state, {
       policy: withDeletionProtection(policy, state, clock),
@@ -80,7 +80,6 @@ export function createCliServices(parts: ServiceParts): Service[] {
     }),
     createHistoryService({
       ...parts,
-      events,
       decompress,
       logs: absent("logs"),
       secretsOf: () => [],
