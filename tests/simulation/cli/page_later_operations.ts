@@ -25,9 +25,16 @@ import { planRecovery } from "../../../ui/app/cluster/restore_plan.ts";
 import { acknowledgement } from "../../../ui/app/cluster/risk_proposal.ts";
 import { verbProposal } from "../../../ui/app/cluster/verb_proposals.ts";
 import { secretWrite } from "../../../ui/app/configuration/secret_proposals.ts";
-import { upgradeStart } from "../../../ui/app/staged_upgrades/upgrade_proposals.ts";
+import { upgradeControl, upgradeStart } from "../../../ui/app/staged_upgrades/upgrade_proposals.ts";
 import { planCalls } from "../../../ui/core/operations/call_plan.ts";
-import { put, removal } from "../../../ui/core/preview/steps.ts";
+import { call, put, removal } from "../../../ui/core/preview/steps.ts";
+import { putResource } from "../../../lib/cosi/typed.ts";
+import { Identity, User } from "../../../resources/auth/accounts.ts";
+import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { fieldsOf, requestOf } from "../../../ui/app/git_sources/source_fields.ts";
+import { planSource } from "../../../ui/app/git_sources/source_proposals.ts";
+import { commitOf } from "../../../adapters/git/testing_checkout.ts";
+import { machineClass } from "../../gitops/definitions.ts";
 import { NEXT } from "../rollouts/operations.ts";
 import type { Fixture } from "../world/fixture.ts";
 import { IN_CLUSTER } from "../world/user.ts";
@@ -87,6 +94,17 @@ const restores: Stage = async (fixture) => {
     [`cluster restore one ${snapshot}`, plan(snapshot), /Save the current etcd data[^]*cp-3/],
     [`cluster restore one ${snapshot} --no-copy`, plan(snapshot, true), /cp-3/],
     ["cluster recover one", plan(""), /quorum/],
+    [
+      `cluster restore one ${snapshot} --without cp-3`,
+      (api, row) =>
+        planRecovery(api, "one", {
+          snapshot,
+          source: "",
+          without: [row("cp-3").id],
+          noCopy: false,
+        }),
+      /cp-3/,
+    ],
   ];
 };
 
@@ -107,14 +125,43 @@ const providers: Stage = async (fixture) => {
 };
 
 /** The commands for users and service accounts have no dry run, but their resources have. */
-const accounts: Stage = async ({ site: { user } }) => {
+const accounts: Stage = async ({ site: { user }, world: { state } }) => {
+  await putResource(state, User, { id: "ann", spec: { role: "Reader" } });
+  await putResource(state, Identity, { id: "ann@example.org", spec: { userId: "ann" } });
   const rules = [{ users: ["ann@example.org"], clusters: ["one"], role: "Operator" }];
   await user.put(AccessPolicy, ACCESS_POLICY_ID, { spec: { rules } });
   return [[
     `delete accesspolicy ${ACCESS_POLICY_ID}`,
     deleting(AccessPolicy, ACCESS_POLICY_ID),
-    /Delete AccessPolicy/,
+    /Revokes the role Operator, leaving Reader, on one: ann@example.org[^]*Delete AccessPolicy/,
   ]];
+};
+
+const sources: Stage = ({ world }) => {
+  world.head = commitOf({ "a.yaml": machineClass("large") });
+  const url = "https://git.example/fleet.git";
+  const add = (allowDestructive: boolean): Planner => (api) => {
+    const fields = { ...fieldsOf(undefined, false), name: "fleet", url, allowDestructive };
+    return planSource(api, requestOf(fields, undefined), call("Store", () => Promise.resolve()));
+  };
+  return Promise.resolve([
+    [`source create fleet ${url}`, add(false), /large is created[^]*waits for a confirmation/],
+    [`source create fleet ${url} --allow-destructive`, add(true), /without a confirmation/],
+  ]);
+};
+
+const stagedControls: Stage = async (fixture) => {
+  await fixture.ctl(`fleet upgrade --name next --cluster one --talos ${NEXT.talos} --no-wait`);
+  await fixture.ctl("rollout pause fleet/next");
+  const control = (verb: "Resume" | "Abort"): Planner => async (api) => {
+    const spec = (await api.find(StagedUpgrade, "next"))?.spec;
+    ok(spec);
+    return await upgradeControl(verb, { name: "next", spec }).plan(api);
+  };
+  return [
+    ["rollout resume fleet/next", control("Resume"), /Releases the .* of one/],
+    ["rollout skip fleet/next", control("Abort"), /cannot be resumed[^]*\bone\b/],
+  ];
 };
 
 const settings: Stage = async (fixture) => {
@@ -210,7 +257,9 @@ export const STAGES: readonly Stage[] = [
   restores,
   providers,
   accounts,
+  sources,
   settings,
   holds,
+  stagedControls,
   lock,
 ];

@@ -31,7 +31,7 @@ const NOT_COMPARED = {
   ],
   "the page plans the same writes as in other rows": ["apply", "edit", "template sync"],
   "the simulated server lacks their services": [
-    ...["cluster manifests", "machine restart-service", "source create", "source sync"],
+    ...["cluster manifests", "machine restart-service", "source sync"],
   ],
 };
 
@@ -77,6 +77,12 @@ function linesOf(output: string): string[] {
   ) => line);
 }
 
+/** The flags of a command that override a check or accept a loss. */
+function consentsOf(command: string): string[] {
+  const flags = /--(?:allow-destructive|force|inherit-access|no-copy|now|restart|wipe|without)\b/g;
+  return [...new Set(command.match(flags))].sort();
+}
+
 /** Each word, so that the two may order and punctuate a sentence differently. */
 function wordsOf(text: string): Set<string> {
   return new Set(text.toLowerCase().match(/[\w/]+(?:[.-]\w+)*/g));
@@ -115,6 +121,9 @@ Deno.test("the page previews what the CLI's dry run prints", async (t) => {
       const isStopped =
         preview.problems.length + unacknowledgedOf(preview).length + skipped.length > 0;
       strictEqual(isStopped, outcome === "failed", both);
+      const { command = "" } = preview.plan;
+      // The page that refuses a change has no command for it.
+      if (steps.length > 0) deepStrictEqual(consentsOf(command), consentsOf(line), command);
       const shown = [...said, ...requested.map(named)].map(wordsOf);
       const names = rows.map(({ name }) => name).filter((name) => wordsOf(printed).has(name));
       const missing = [...names, ...linesOf(printed)].filter((one) =>

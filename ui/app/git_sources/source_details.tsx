@@ -5,8 +5,9 @@
 import { listedNames } from "../../../lib/base/words.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
-import { path, pathOf } from "../../core/hooks/host.ts";
+import { path, pathOf, useParam } from "../../core/hooks/host.ts";
 import { Notice } from "../../core/parts/badge.tsx";
+import { Button } from "../../core/parts/button.tsx";
 import { Card, Columns } from "../../core/parts/card.tsx";
 import { Diff } from "../../core/parts/diff.tsx";
 import { Facts } from "../../core/parts/page.tsx";
@@ -16,7 +17,7 @@ import { MessageList } from "../../core/preview/preview_view.tsx";
 import { capitalize } from "../../core/text/format.ts";
 import { formatDurationField } from "../cluster/duration_field.ts";
 import { RiskNotices } from "../cluster/risks.tsx";
-import { shortCommit, type Source } from "./source_state.ts";
+import { describeFileError, shortCommit, type Source } from "./source_state.ts";
 
 /** Further diffs start collapsed. */
 const OPEN_DIFFS = 3;
@@ -42,10 +43,9 @@ function Changes({ titles, diffs }: { titles: readonly string[]; diffs: readonly
   );
 }
 
-function Problem({ source: { status, tone, nextStep, suspended } }: { source: Source }) {
-  const errors = status.errors.map(({ file, line, message }) =>
-    [[file, line || ""].filter(Boolean).join(":"), message].filter(Boolean).join(": ")
-  );
+function Problem({ source: { status, tone, nextStep, edit, suspended } }: { source: Source }) {
+  const [, setDialog] = useParam("dialog");
+  const errors = status.errors.map(describeFileError);
   // The page has buttons for these two steps.
   const hasButton = status.confirmation !== "" || suspended && status.pending.length > 0;
   const hasRiskNotice = status.code === GitSourceReason.GitRiskNotAcknowledged.code &&
@@ -55,6 +55,15 @@ function Problem({ source: { status, tone, nextStep, suspended } }: { source: So
     <Notice tone={tone} title={capitalize(status.message)}>
       <MessageList of={[...errors, ...status.destructive]} />
       {nextStep && !hasButton && <Text value={nextStep.replaceAll("`", '"')} />}
+      {edit && (
+        <div>
+          <Button
+            label={edit.label}
+            needs="Admin"
+            run={() => setDialog("edit")}
+          />
+        </div>
+      )}
     </Notice>
   );
 }

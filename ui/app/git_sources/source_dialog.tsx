@@ -19,7 +19,6 @@ import { parseDurationField } from "../cluster/duration_field.ts";
 import { type Bind, useFields } from "../parts/fields.ts";
 import {
   canKeepCredentials,
-  commandOf,
   type Fields,
   fieldsOf,
   isSsh,
@@ -28,9 +27,10 @@ import {
   type SourceRequest,
   urlErrorOf,
 } from "./source_fields.ts";
+import { planSource } from "./source_proposals.ts";
 import { type Source, sourceOf } from "./source_state.ts";
 
-function planOf(request: SourceRequest): Plan {
+function planOf(api: Api, request: SourceRequest): Promise<Plan> {
   const add = async (api: Api) => {
     const { webhookUrl, webhookSecret } = await api.client(GitSourceService).add(request);
     return webhookSecret && (
@@ -40,16 +40,7 @@ function planOf(request: SourceRequest): Plan {
       </Notice>
     );
   };
-  return {
-    steps: [call(`Store git source ${request.name}, and start a sync`, add)],
-    notes: [
-      "The templates, machine classes and access policy in the repository are applied. The source takes over clusters of the same name.",
-      request.settings.allowDestructive
-        ? "Commits delete clusters and wipe machines without a confirmation."
-        : "A commit that deletes a cluster or wipes a machine waits for a confirmation.",
-    ],
-    command: commandOf(request),
-  };
+  return planSource(api, request, call(`Store git source ${request.name}, and start a sync`, add));
 }
 
 async function planEdit(
@@ -63,7 +54,8 @@ async function planEdit(
   const current = sources.map(sourceOf).find((each) => each.name === name);
   if (!current) return { steps: [], problems: [`${name} was deleted by another user`] };
   const { request, problems } = mergedRequestOf(opened, edited, current, hasAccounts);
-  return { ...planOf(request), problems };
+  // A request with conflicts could send credentials to another server.
+  return problems.length > 0 ? { steps: [], problems } : await planOf(api, request);
 }
 
 function CredentialFields({ fields, bind }: { fields: Fields; bind: Bind<Fields> }) {
@@ -121,7 +113,7 @@ export function SourceDialog({ source, onClose, onDone }: SourceDialogProps) {
       title: `${source ? "Change" : "Add"} git source ${request.name}`,
       verb: source ? "Apply" : "Add",
       plan: (api) =>
-        source ? planEdit(api, source.name, opened, fields, hasAccounts) : planOf(request),
+        source ? planEdit(api, source.name, opened, fields, hasAccounts) : planOf(api, request),
       onDone: () => onDone(request.name),
     });
   return (

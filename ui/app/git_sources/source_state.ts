@@ -9,8 +9,31 @@ import {
   GitSourceStatusSpecSchema,
 } from "../../../proto/gen/batuta/git_source_pb.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
+import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import type { Tone } from "../../core/parts/badge.tsx";
 import { adviceOf } from "../../../resources/reasons/declared_remedies.ts";
+
+const { GitAccessDenied, GitAccountMissing, GitHostKeyChanged, GitSecretMissing } = GitSourceReason;
+
+/** By reason code, the problems that the source's form corrects, and the button that opens it. */
+const EDITS: Readonly<Record<string, { readonly label: string; readonly advice: string }>> = {
+  [GitAccessDenied.code]: {
+    label: "Edit the credentials",
+    advice: "Correct the URL, the ref or the credentials.",
+  },
+  [GitSecretMissing.code]: {
+    label: "Edit the credentials",
+    advice: "Enter the credentials again.",
+  },
+  [GitHostKeyChanged.code]: {
+    label: "Edit the host keys",
+    advice: "Verify the new key with the git server's operator, and then enter it.",
+  },
+  [GitAccountMissing.code]: {
+    label: "Edit the account",
+    advice: "Choose another service account.",
+  },
+};
 
 /** A source with its optional parts filled in, and its state as a badge. */
 export function sourceOf(info: GitSourceInfo) {
@@ -26,7 +49,16 @@ export function sourceOf(info: GitSourceInfo) {
     : reason?.severity === "progress"
     ? ["changing", status.code === "GitUpgradeInProgress" ? "upgrading" : "syncing"]
     : ["attention", "not synced"];
-  return { ...info, settings, status, tone, word, nextStep: adviceOf(status.code) };
+  const edit = EDITS[status.code];
+  return {
+    ...info,
+    settings,
+    status,
+    tone,
+    word,
+    edit,
+    nextStep: edit?.advice ?? adviceOf(status.code),
+  };
 }
 
 /** The result of {@linkcode sourceOf}. */
@@ -35,4 +67,11 @@ export type Source = ReturnType<typeof sourceOf>;
 /** Abbreviates a commit ID as `ctl source list` does. */
 export function shortCommit(commit: string): string {
   return commit.slice(0, 12);
+}
+
+/** An error of a commit, with its file and line. */
+export function describeFileError(
+  { file, line, message }: Source["status"]["errors"][number],
+): string {
+  return [[file, line || ""].filter(Boolean).join(":"), message].filter(Boolean).join(": ");
 }
