@@ -1,7 +1,14 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier full
 
-import { deepStrictEqual, match, notDeepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import {
+  deepStrictEqual,
+  match,
+  notDeepStrictEqual,
+  ok,
+  rejects,
+  strictEqual,
+} from "node:assert/strict";
 import { findKubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
 import { findResource } from "../../lib/cosi/typed.ts";
 import { ClusterUUID } from "../../resources/cluster/cluster_identity.ts";
@@ -89,8 +96,21 @@ Deno.test("a restored cluster has the same objects (needs Kubernetes, etcd and e
       deepStrictEqual(await objects(), before);
     },
   );
-  await t.step("the real API server goes through a rotation", async () => {
-    match(await site.run(0, "rotate", "kubernetes-ca"), /rotated; restart your own pods/);
-    deepStrictEqual(await objects(), before);
-  });
+  await t.step(
+    "the real API server goes through a rotation, and then refuses old clients",
+    async () => {
+      const directory = onlyIn(`${home}/real`);
+      for (const file of ["client.crt", "client.key"]) {
+        await Deno.copyFile(`${directory}/${file}`, `${home}/${file}`);
+      }
+      const readAsOldAdmin = () =>
+        kubectl(
+          `--client-certificate=${home}/client.crt --client-key=${home}/client.key get secrets`,
+        );
+      match(await readAsOldAdmin(), /till/);
+      match(await site.run(0, "rotate", "kubernetes-ca"), /rotated; restart your own pods/);
+      deepStrictEqual(await objects(), before);
+      await rejects(readAsOldAdmin(), /Unauthorized|must be logged in/);
+    },
+  );
 });
