@@ -10,7 +10,7 @@ import { NO_LOSS } from "./remedy.ts";
 export const NotificationReason = defineReasons({
   NotificationTargetInvalid: {
     severity: "blocked",
-    message: (problem: string) => problem,
+    message: (target: string, problem: string) => `notification target "${target}": ${problem}`,
     description: "The target's secret is missing, or does not fit its type. Messages are queued.",
     remedies: [
       step("Set the secret with `ctl secret set`, or correct the NotificationTarget.", NO_LOSS),
@@ -18,7 +18,7 @@ export const NotificationReason = defineReasons({
   },
   NotificationDeliveryFailed: {
     severity: "blocked",
-    message: (error: string) => error,
+    message: (target: string, error: string) => `notification target "${target}": ${error}`,
     description: "The last attempt to send to the target failed. Messages are queued and retried.",
     remedies: [
       step("Correct the receiver or the target, and run `ctl notification test NAME`.", NO_LOSS),

@@ -130,7 +130,7 @@ export function targetStatusController(ports: NotificationPorts): Controller {
 }
 
 function planRound(
-  { spec }: Resource<typeof NotificationTarget>,
+  { metadata, spec }: Resource<typeof NotificationTarget>,
   { current, state, nowMs }: Facts,
 ): Plan<typeof NotificationTargetStatus, Round> {
   const settings = settingsOf(spec);
@@ -147,7 +147,7 @@ function planRound(
   }
   let target: Round["target"];
   let waiting: Reason | false = status.failures > 0 &&
-    NotificationReason.NotificationDeliveryFailed(status.error);
+    NotificationReason.NotificationDeliveryFailed(metadata.id, status.error);
   try {
     target = targetOf(
       spec,
@@ -161,7 +161,7 @@ function planRound(
     if (codeOf(error) !== "invalidArgument") throw error;
     status.error = formatError(error);
     Object.assign(status, { failures: 1, failedMs: status.sinceMs });
-    waiting = NotificationReason.NotificationTargetInvalid(status.error);
+    waiting = NotificationReason.NotificationTargetInvalid(metadata.id, status.error);
   }
   const { leastMs, mostMs } = SCAN_INTERVAL;
   const intervalMs = Math.max(leastMs, Math.min(mostMs, 1000 * (settings.delaySeconds ?? 0)));

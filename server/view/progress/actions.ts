@@ -89,6 +89,8 @@ function buttonOf({ cluster, rows }: ProgressFacts, { args, command }: Remedy): 
     case "machine replace":
       if (flag !== "--cancel") return undefined;
       return { kind: "cancel-replacement", label: `Keep ${name}`, targets, command };
+    case "machine release":
+      return flag ? undefined : { kind: verb, label: `Release ${name}`, targets, command };
     case "machine uncordon":
       return { kind: verb, label: `Uncordon ${name}`, targets, command };
     case "machine return-to-service":

@@ -68,6 +68,12 @@ export function restoreOperation(facts: ProgressFacts): OperationDraft | undefin
 
 const ROTATION_PHASES = [RotationPhase.PRE_ROTATE, RotationPhase.ROTATE, RotationPhase.POST_ROTATE];
 const ROTATION_STEPS = stepsOf("Trust new CA", "Switch to new CA", "Drop old CA", "Ready");
+/** The status of the rotation counts finer steps, so these have no numbers. */
+const ROTATION_SUMMARIES = [
+  "trusting the new CA",
+  "switching to the new CA",
+  "dropping the old CA",
+];
 const ROTATION_TEXTS: Partial<Record<RecordPhase, string>> = {
   [RecordPhase.APPLYING]: "applying the configuration",
   [RecordPhase.VERIFYING]: "waiting for the health gate",
@@ -97,7 +103,7 @@ export function rotationOperation(facts: ProgressFacts): OperationDraft | undefi
   return {
     kind: "rotation",
     title: `Rotating the ${isTalos ? "Talos" : "Kubernetes"} CA`,
-    summary: `step ${step + 1} of ${ROTATION_PHASES.length} on ${counted(machines)}`,
+    summary: `${ROTATION_SUMMARIES[step]} on ${counted(machines)}`,
     steps: ROTATION_STEPS,
     machines,
     detail: status.step,

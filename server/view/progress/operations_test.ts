@@ -311,6 +311,7 @@ Deno.test("a CA rotation moves all machines through each step together", () => {
     factsOf([...RUNNING, resourceOf(ClusterSecretsRotationStatus, "prod", spec)]),
   );
   strictEqual(rotation?.title, "Rotating the Talos CA");
+  strictEqual(rotation.summary, "switching to the new CA on 3 machines");
   deepStrictEqual(stepLines(rotation).slice(0, 2), [
     "Trust new CA done 3/3",
     "Switch to new CA active 0/3",

@@ -5,6 +5,7 @@
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
 import { EtcdRecoveryStatus, isRestoring } from "../../../resources/backup/etcd_recovery.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { explainCluster } from "../../../server/view/explain/cluster.ts";
 import { undoProposal } from "../../../ui/app/changes/undo_proposal.ts";
@@ -38,13 +39,16 @@ Deno.test("a deletion is blocked by a machine that is off, on its card and in th
   const card = await untilCard(fixture, /^Deleting the cluster is blocked: .* is not connected/);
   const machine = card.machines.find(({ name }) => name === "worker-1");
   ok(machine);
-  deepStrictEqual([shownPhaseOf(card, machine), card.actions], ["blocked", []]);
+  strictEqual(shownPhaseOf(card, machine), "blocked");
   match(machine.text, /must be reset and is not connected/);
   const row = (await readRows(fixture)).find(({ name }) => name === "worker-1");
   strictEqual(row && statusWordOf(row), "disconnected");
   const problems = listClusterProblems(await readProblems(fixture), CLUSTER);
   const { tone, word } = withProblem({ tone: "changing", word: "removing", text: "" }, problems);
   deepStrictEqual([tone, word], ["attention", "removal blocked"]);
+  deepStrictEqual(card.actions.map(({ label }) => label), ["Release worker-1"]);
+  await confirm(fixture, await previewButton(fixture, card, "Release worker-1"));
+  await fixture.site.until("the cluster is gone", () => fixture.site.list(Cluster).length === 0);
 });
 
 Deno.test("a waiting wipe is canceled on its card, and by the undo of its change", async () => {
@@ -98,4 +102,16 @@ Deno.test("a recovery without two control planes is in progress, and their retur
     await site.step();
   }
   ok(looks > 0);
+});
+
+Deno.test("a machine's timeline has a reboot that no stored request has caused", async () => {
+  await using fixture = await startFixture(SMALL);
+  const machine = fixture.machine("worker-1").id;
+  fixture.losses.judgesDrains = false;
+  await fixture.ctl("machine reboot worker-1 --force --no-wait");
+  const { events } = await onPage(
+    fixture,
+    (api) => api.client(HistoryService).listEvents({ machine }),
+  );
+  match(events.map(({ text }) => text).join("\n"), /^A user rebooted worker-1$/m);
 });

@@ -195,7 +195,7 @@ uiTest(
       const until = maintenance()?.pause?.until;
       await confirmPreview(page);
       deepStrictEqual(maintenance()?.pause?.until, until);
-      const notice = page.getByText(/paused by \S+ until 2.*<b>it's<\/b>/);
+      const notice = page.getByText(/paused by \S+ until \d+ \w+ 2.*<b>it's<\/b>/);
       ok(!(await notice.innerText()).includes("\u202e"));
       await button(page, "Resume").click();
       await confirmPreview(page);

@@ -97,7 +97,7 @@ async function pauseAll(ui: Ui, page: Page): Promise<void> {
   await preview(page).getByText(/^Pauses /).waitFor();
   await inspect(page, "pause");
   await confirmPreview(page);
-  const notice = /clusters are paused by operator@example.org until 2\S+: outage/;
+  const notice = /clusters are paused by operator@example.org until \d+ \w+ 2.*: outage/;
   await page.getByText(notice).waitFor();
   await inspect(page, "global-pause");
   await using reader = await ui.open("/ui/", { role: "Reader" });

@@ -12,6 +12,7 @@ import { useExisting } from "../../core/hooks/resources.ts";
 import { Badge, Notice } from "../../core/parts/badge.tsx";
 import { Empty } from "../../core/parts/load.tsx";
 import { Link, Text } from "../../core/parts/text.tsx";
+import { withLocalTimes } from "../../core/text/format.ts";
 import { ManagerNotice } from "../git_sources/manager_notice.tsx";
 import { isLockedCluster } from "./cluster_proposals.ts";
 import { GlobalPauseNotice } from "./global_pause.tsx";
@@ -86,7 +87,9 @@ export function BlockedNotices({ cluster }: { readonly cluster: Resource<typeof 
           tone="offline"
           title={hold.kind === "pause" ? "Paused" : "Outside the maintenance windows"}
         >
-          <Text value={`Disruptive operations are blocked: ${hold.blocker.message}`} />
+          <Text
+            value={`Disruptive operations are blocked: ${withLocalTimes(hold.blocker.message)}`}
+          />
         </Notice>
       )}
       <ClusterRisks id={cluster.metadata.id} />

@@ -9,7 +9,7 @@ import { useResources } from "../../core/hooks/resources.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { Button } from "../../core/parts/button.tsx";
 import { usePropose } from "../../core/preview/propose.ts";
-import { capitalize } from "../../core/text/format.ts";
+import { capitalize, withLocalTimes } from "../../core/text/format.ts";
 import { Text } from "../../core/parts/text.tsx";
 
 /** A pause ends without a resource update. */
@@ -31,7 +31,7 @@ export function GlobalPauseNotice() {
     <Notice tone="offline" title="Global pause">
       <div className="row">
         <span>
-          <Text value={capitalize(hold.blocker.message)} />
+          <Text value={capitalize(withLocalTimes(hold.blocker.message))} />
         </span>
         <Button label="Resume all" icon="play" needs="Operator" run={resume} />
       </div>

@@ -35,7 +35,7 @@ import { pauseProposal } from "./verb_proposals.ts";
 import { findCronProblem, isTimeZone } from "../../../lib/lang/cron.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { useNow } from "../../core/hooks/now.ts";
-import { printTime } from "../../../resources/maintenance/pause.ts";
+import { formatTime } from "../../core/text/format.ts";
 import { FormDialog } from "../../core/preview/form_dialog.tsx";
 
 /** Returns the pause action (or "Resume" for a paused cluster) and its dialog. */
@@ -146,7 +146,7 @@ export function MaintenanceTab({ id }: { readonly id: string }) {
         </Load>
         {openUntilMs > nowMs && (
           <div className="row">
-            <span>A one-time window is open until {printTime(openUntilMs)}.</span>
+            <span>A one-time window is open until {formatTime(openUntilMs)}.</span>
             <Button
               label="Close the window"
               kind="quiet"

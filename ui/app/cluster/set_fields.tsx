@@ -8,12 +8,13 @@
  */
 
 import { useState } from "react";
-import { LABEL_CORES, LABEL_MEM, LABEL_STORAGE } from "../../../resources/labels.ts";
+import { LABEL_CORES, LABEL_MEM } from "../../../resources/labels.ts";
 import { MachineClass } from "../../../resources/machine/machine.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import { parseFilter } from "../../core/fleet/filter.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
 import { StateBadge } from "../../core/fleet/state_badge.tsx";
+import { storageOf } from "../../core/fleet/hardware.ts";
 import { useFleet } from "../../core/hooks/fleet.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { Notice } from "../../core/parts/badge.tsx";
@@ -58,7 +59,7 @@ const COLUMNS: readonly Column<MachineRow>[] = [
   {
     title: "Storage",
     isSpare: true,
-    cell: (row) => spaced(row.labels[LABEL_STORAGE]),
+    cell: storageOf,
     width: 96,
     grow: 0,
     align: "end",

@@ -27,6 +27,7 @@ import { useNamesIn } from "../../core/hooks/host_names.ts";
 import { useNow } from "../../core/hooks/now.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { stateTerm } from "../../core/machines/state_buttons.tsx";
+import { withLocalTimes } from "../../core/text/format.ts";
 import { compareNames } from "../../core/text/order.ts";
 import { isLockedCluster } from "../cluster/cluster_proposals.ts";
 import {
@@ -65,7 +66,7 @@ function rowOf(
   const health = withProblem(isHeld ? { ...own, word: "paused" } : own, problems);
   const remarks = [
     isLockedCluster(cluster) && "locked",
-    pause && describePause(...detailsOf(pause)),
+    pause && withLocalTimes(describePause(...detailsOf(pause))),
     LABEL_TAINTED in (status?.metadata.labels ?? {}) && "tainted",
     health.text,
     isOutdated && activities.length === 0 && "patch release available",

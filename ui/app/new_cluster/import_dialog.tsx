@@ -56,8 +56,9 @@ export function ImportDialog({ initial, minorOf, onImport, onClose }: ImportProp
       return faultsOf(failure).filter(({ file }) => file === "template");
     });
   };
+  const close = () => (text === initial || confirm("Discard your changes?")) && onClose();
   return (
-    <Dialog title={initial ? "Edit as template" : "Import a template"} onClose={onClose} wide>
+    <Dialog title={initial ? "Edit as template" : "Import a template"} onClose={close} wide>
       <Form
         submit="Load into the form"
         disabled={text.trim() === "" && "Choose a file or paste a template"}

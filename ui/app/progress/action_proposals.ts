@@ -17,6 +17,7 @@ import { verbProposal } from "../cluster/verb_proposals.ts";
 const MACHINE_BUTTONS: Readonly<Record<string, Verb>> = {
   "uncordon": "Uncordon",
   "return-to-service": "Return to service",
+  "release": "Release",
   "cancel-removal": "Cancel removal",
   "cancel-replacement": "Cancel replacement",
 };

@@ -13,7 +13,7 @@ import { Badge } from "../../core/parts/badge.tsx";
 import { Button } from "../../core/parts/button.tsx";
 import { Icon, type IconName } from "../../core/parts/icon.tsx";
 import { Link, Text } from "../../core/parts/text.tsx";
-import { capitalize, formatNumber } from "../../core/text/format.ts";
+import { capitalize, formatNumber, withLocalTimes } from "../../core/text/format.ts";
 import { compareNames } from "../../core/text/order.ts";
 import { ElapsedTime } from "./elapsed_time.tsx";
 import { foldMachines } from "./folding.ts";
@@ -128,8 +128,9 @@ function MachineItem(
         {isCanary && <span className="canary">canary</span>}
       </span>{" "}
       <Badge tone={tone}>{describeMachine(operation, machine)}</Badge>{" "}
-      <span className="rollout-text muted">{!isRepeated && text && <Text value={text} />}</span>
-      {" "}
+      <span className="rollout-text muted">
+        {!isRepeated && text && <Text value={withLocalTimes(text)} />}
+      </span>{" "}
       <span className="rollout-end muted">
         {isBusy && sinceMs > 0 && <ElapsedTime sinceMs={sinceMs} />} {controlOf?.(machine)}
       </span>
@@ -167,7 +168,7 @@ function Checks({ machine }: { readonly machine: Machine }) {
               <strong className={message ? undefined : "unseen"}>{result}</strong>{" "}
               {message && (
                 <span className="muted">
-                  <Text value={message} />
+                  <Text value={withLocalTimes(message)} />
                 </span>
               )}
             </span>

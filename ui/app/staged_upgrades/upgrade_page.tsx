@@ -19,7 +19,7 @@ import { HelpLink } from "../../core/parts/help_link.tsx";
 import { Facts, Page } from "../../core/parts/page.tsx";
 import { Text, Time } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/propose.ts";
-import { capitalize, count } from "../../core/text/format.ts";
+import { capitalize, count, withLocalTimes } from "../../core/text/format.ts";
 import { formatDurationField } from "../cluster/duration_field.ts";
 import { clusterSkip, type Upgrade, upgradeControl, upgradeRevert } from "./upgrade_proposals.ts";
 import { labelOf, toneOf, useControlRole } from "./upgrade_state.ts";
@@ -28,7 +28,7 @@ import { ClusterList, membersOf, WaveSteps } from "./waves.tsx";
 const { ClusterNeedsDecision, StagedUpgradeNeedsApproval } = StagedUpgradeReason;
 
 function Status({ spec: { phase, code, message, settings } }: { spec: StagedUpgradeSpec }) {
-  const title = capitalize(message);
+  const title = capitalize(withLocalTimes(message));
   if (phase === Phase.FAILED) {
     return (
       <Notice tone="attention" title={title}>

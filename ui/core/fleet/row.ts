@@ -10,6 +10,7 @@ import type { Ref } from "../../../lib/cosi/resource.ts";
 import { type FleetBatch, MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { describeVersion } from "../../../resources/cluster/running_versions.ts";
 import type { Accumulator } from "../connection/live.ts";
+import { withLocalTimes } from "../text/format.ts";
 import { compareNames } from "../text/order.ts";
 
 /** Indexed by the protobuf enum value. */
@@ -55,7 +56,7 @@ export function statusWordOf(row: MachineRow): string {
 
 /** A machine's reason, with its host name in place of the placeholder that groups equal reasons. */
 export function reasonOf({ reason, name }: MachineRow): string {
-  return reason.replaceAll("<machine>", () => name);
+  return withLocalTimes(reason).replaceAll("<machine>", () => name);
 }
 
 /** The Talos version of a machine, such as "1.12.11 → 1.13.9" until it is upgraded. */

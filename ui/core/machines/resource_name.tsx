@@ -3,18 +3,19 @@
 import { useHostName } from "../hooks/fleet.ts";
 import { Text } from "../parts/text.tsx";
 
-const UUID_LENGTH = 36;
+const UUID = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/;
 
-/** Shows a resource ID, or the host name if the ID belongs to a machine. */
+/** Shows a resource ID, with a host name in place of the UUID of a machine. */
 export function ResourceName({ id }: { id: string }) {
-  return id.length === UUID_LENGTH ? <MachineName id={id} /> : <Text value={id} />;
+  const [uuid] = UUID.exec(id) ?? [];
+  return uuid === undefined ? <Text value={id} /> : <MachineName id={id} uuid={uuid} />;
 }
 
-function MachineName({ id }: { id: string }) {
-  const name = useHostName(id);
+function MachineName({ id, uuid }: { id: string; uuid: string }) {
+  const name = useHostName(uuid);
   return (
     <span title={name && id}>
-      <Text value={name ?? id} />
+      <Text value={id.replace(uuid, () => name ?? uuid)} />
     </span>
   );
 }

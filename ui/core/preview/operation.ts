@@ -62,7 +62,7 @@ export async function operationPlan(
     basis: [fingerprint],
     count: parts.length,
     name: operation.case === "revert" || operation.case === "rollout"
-      ? changed[0]?.ref?.id
+      ? hostnames[changed[0]?.ref?.id ?? ""] || changed[0]?.ref?.id
       : operation.value?.cluster,
     follow: [
       ...preview?.actions.flatMap(({ ref }) => ref ?? []) ?? [],

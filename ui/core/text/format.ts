@@ -33,3 +33,18 @@ export function formatList(names: readonly string[], most = 3): string {
   const first = names.slice(0, most).join(", ");
   return names.length > most ? `${first} and ${formatNumber(names.length - most)} more` : first;
 }
+
+/** Formats a time in the browser's time zone, such as "9 Jan 2027, 21:00 CET". */
+export function formatTime(ms: number): string {
+  const day = { day: "numeric", month: "short", year: "numeric" } as const;
+  const time = { hour: "2-digit", minute: "2-digit", timeZoneName: "short" } as const;
+  return new Date(ms).toLocaleString("en-GB", { ...day, ...time });
+}
+
+/** Shows the times in a message of the server, which are in UTC, in the browser's time zone. */
+export function withLocalTimes(message: string): string {
+  return message.replace(/\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z\b/g, (time) => {
+    const ms = Date.parse(time);
+    return isNaN(ms) ? time : formatTime(ms);
+  });
+}

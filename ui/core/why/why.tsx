@@ -15,7 +15,7 @@ import { CopyButton } from "../parts/button.tsx";
 import { ReasonCode } from "../parts/help_link.tsx";
 import { Load } from "../parts/load.tsx";
 import { Code, Link, Text, Time } from "../parts/text.tsx";
-import { capitalize, count } from "../text/format.ts";
+import { capitalize, count, withLocalTimes } from "../text/format.ts";
 import { IncidentCause } from "./incident_cause.tsx";
 import { SeverityBadge } from "./severity_badge.tsx";
 import { onlyCauses } from "../../../resources/reasons/problem_text.ts";
@@ -139,9 +139,9 @@ export function Problem({ obstacle, context, headline, isInHeadline, buttonOf }:
   return (
     <li className="stack tight">
       <strong>
-        <Text lines value={headline ?? cause} />
+        <Text lines value={withLocalTimes(headline ?? cause)} />
       </strong>
-      {headline !== undefined && !isInHeadline && <Text lines value={cause} />}
+      {headline !== undefined && !isInHeadline && <Text lines value={withLocalTimes(cause)} />}
       <div className="row dotted muted">
         {headline === undefined && <SeverityBadge severity={severity} />}
         {code && <ReasonCode code={code} />}
