@@ -14,11 +14,13 @@ export function restoreAdviceOf({ namesButtons }: { readonly namesButtons?: bool
   return namesButtons
     ? {
       noCopy: `clear "${RESTORE_LABELS.copy}"`,
+      restart: 'select "Start again"',
       source: `"${RESTORE_LABELS.source}"`,
       without: (_machines: readonly string[]) => 'select "continue without it" for each',
     }
     : {
       noCopy: "use --no-copy",
+      restart: "add --restart",
       source: "--from",
       without: (machines: readonly string[]) => `add --without ${machines.join(",")}`,
     };

@@ -134,7 +134,7 @@ function findProblems(
     run?.phase === Phase.DONE && snapshot !== "" && snapshot === run.snapshot && hasQuorum &&
     !restart &&
     `the restore from ${snapshot} has finished, and etcd runs; to restore it once more, and lose ` +
-      "what was written since, add --restart",
+      `what was written since, ${advice.restart}`,
     snapshot === "" && hasQuorum &&
     "etcd has its quorum and needs no recovery: replace a broken machine, or restore a backup",
     (snapshot === "" || source !== "") && holders.length === 0 &&
