@@ -71,6 +71,9 @@ export type Eviction =
     readonly retryAfterMs: number;
   };
 
+/** With `ignoresBudgets` the pod is deleted, with its grace period. */
+export type EvictOptions = CallOptions & { readonly ignoresBudgets?: boolean };
+
 /** All methods except `health` throw a `CodedError`, with `unavailable` on a timeout. */
 export interface KubernetesApi
   extends
@@ -133,7 +136,7 @@ export interface KubernetesApi
     options?: CallOptions,
   ): Promise<readonly KubernetesPod[]>;
   /** Evicts a pod. Any refusal is `blocked`; it throws only when no API server answers. */
-  evict(target: KubernetesTarget, pod: KubernetesPod, options?: CallOptions): Promise<Eviction>;
+  evict(target: KubernetesTarget, pod: KubernetesPod, options?: EvictOptions): Promise<Eviction>;
   /** Deletes a node. Returns false if it did not exist. */
   deleteNode(target: KubernetesTarget, node: string, options?: CallOptions): Promise<boolean>;
 }
@@ -228,20 +231,26 @@ async function evict(
   caller: KubernetesCaller,
   target: KubernetesTarget,
   { namespace, name, uid }: KubernetesPod,
-  options?: CallOptions,
+  { ignoresBudgets, ...options }: EvictOptions = {},
 ): Promise<Eviction> {
-  const path = [namespace, name].map(encodeURIComponent);
+  const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods/${
+    encodeURIComponent(name)
+  }`;
+  // Do not evict a replacement pod that has the same name.
+  const deleteOptions = { preconditions: { uid } };
+  const eviction = {
+    apiVersion: "policy/v1",
+    kind: "Eviction",
+    metadata: { namespace, name },
+    deleteOptions,
+  };
   const reply = await caller.call(target, {
-    method: "POST",
-    target: `/api/v1/namespaces/${path[0]}/pods/${path[1]}/eviction`,
+    method: ignoresBudgets ? "DELETE" : "POST",
+    target: ignoresBudgets ? path : `${path}/eviction`,
     headers: { "content-type": "application/json" },
-    body: JSON.stringify({
-      apiVersion: "policy/v1",
-      kind: "Eviction",
-      metadata: { namespace, name },
-      // Do not evict a replacement pod that has the same name.
-      deleteOptions: { preconditions: { uid } },
-    }),
+    body: JSON.stringify(
+      ignoresBudgets ? { apiVersion: "v1", kind: "DeleteOptions", ...deleteOptions } : eviction,
+    ),
   }, { timeoutMs: SLOW_CALL_MS, ...options });
   const isAccepted = reply.status >= 200 && reply.status < 300;
   if (isAccepted || reply.status === 404 || reply.status === 409) return { kind: "evicted" };

@@ -3,7 +3,7 @@
 /** The collections of a whole cluster that drains, plans and checks share. @module */
 
 import { type Collection, type ListObjects, readCollection } from "./collections.ts";
-import { type ListedPod, readListedPod } from "./listed_pod.ts";
+import { declaresStandbys, type ListedPod, listReferences, readListedPod } from "./listed_pod.ts";
 import {
   affinityTermsOf,
   asText,
@@ -49,6 +49,9 @@ export interface ListedController {
   readonly isWithoutSurge: boolean;
   /** It creates no pod while one with a lower ordinal is not ready. */
   readonly isOrdered: boolean;
+  readonly hasStandbys: boolean;
+  /** The objects that its template requires. */
+  readonly references: readonly string[];
   /** Its next pod. */
   readonly template: PlacementPod | undefined;
 }
@@ -113,6 +116,21 @@ export const BUDGETS: Collection<Tree> = {
   },
 };
 
+/** ConfigMaps and Secrets as `NAMESPACE/NAME`, by kind. Their data is never transferred. */
+export const REFERENCED: Readonly<Record<string, Collection<string>>> = {
+  ConfigMap: namesAt("/api/v1/configmaps"),
+  Secret: namesAt("/api/v1/secrets"),
+};
+
+function namesAt(path: string): Collection<string> {
+  return {
+    path,
+    isCached: true,
+    isMetadataOnly: true,
+    read: ({ metadata }) => `${valueAt(metadata, "namespace")}/${valueAt(metadata, "name")}`,
+  };
+}
+
 export const DEPLOYMENTS: Collection<ListedController> = controllersOf("apps", "Deployment");
 export const STATEFUL_SETS: Collection<ListedController> = controllersOf("apps", "StatefulSet");
 export const REPLICA_SETS: Collection<ListedController> = controllersOf("apps", "ReplicaSet");
@@ -134,6 +152,8 @@ function controllersOf(group: string, kind: string): Collection<ListedController
         minReadyMs: 1_000 * Number(minReadySeconds),
         isWithoutSurge: valueAt(strategy, "type") === "Recreate" || maxSurge === 0,
         isOrdered: kind === "StatefulSet" && podManagementPolicy !== "Parallel",
+        hasStandbys: declaresStandbys(object),
+        references: listReferences(valueAt(object, "spec", "template", "spec")),
         template: kind === "ReplicaSet" ? undefined : readPodTemplate(kind, object),
       };
     },

@@ -88,8 +88,9 @@ class Informer<T> {
 
   async #list(next: string): Promise<void> {
     const [path, { signal }] = [asQuery(this.#collection.path), this.stop];
+    const options = { signal, isMetadataOnly: this.#collection.isMetadataOnly };
     while (next !== "") {
-      next = this.#add(await readPage(this.#caller, this.#target, path, next, { signal }));
+      next = this.#add(await readPage(this.#caller, this.#target, path, next, options));
     }
   }
 
@@ -116,10 +117,11 @@ class Informer<T> {
     const end = new AbortController();
     const signal = AbortSignal.any([this.stop.signal, end.signal]);
     void this.#clock.sleep(SILENCE_MS, signal).then(() => end.abort());
-    const { path, read } = this.#collection;
+    const { path, read, isMetadataOnly } = this.#collection;
     const events = watchOnce(this.#caller, this.#target, asQuery(path), this.#version, {
       signal,
       seconds: WATCH_SECONDS,
+      isMetadataOnly,
     });
     try {
       for (;;) {
@@ -170,7 +172,11 @@ export class CollectionCache {
     const key = `${target.cluster} ${target.authority.crt}`;
     let informer = informers.get(key);
     if (informer === undefined) {
-      const first = await readPage(caller, target, asQuery(collection.path), "", options);
+      const { path, isMetadataOnly } = collection;
+      const first = await readPage(caller, target, asQuery(path), "", {
+        ...options,
+        isMetadataOnly,
+      });
       if (first.next === "" && !mayLag(first.objects)) return reducePage(collection, first.objects);
       informer = informers.getOrInsertComputed(
         key,

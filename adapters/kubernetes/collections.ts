@@ -19,6 +19,8 @@ export interface Collection<T> {
   read(object: Tree): T | undefined;
   /** It is read repeatedly, so the server keeps a large one current with a watch. */
   readonly isCached?: boolean;
+  /** The API server sends only the `metadata` of each object. */
+  readonly isMetadataOnly?: boolean;
 }
 
 /** Returns the objects at an API path. It throws a `CodedError`, with `notFound` for 404. */

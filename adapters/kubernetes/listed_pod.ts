@@ -37,7 +37,14 @@ export interface ListedPod extends PlacementPod {
   readonly hasLocalData: boolean;
   /** Pod affinity or a ReadWriteOnce volume ties it to the node of another pod. */
   readonly sharesNode: boolean;
+  /** It has the annotation that declares the standbys of its workload. */
+  readonly hasStandbys: boolean;
+  /** The objects without which it does not start; see {@linkcode listReferences}. */
+  readonly references: readonly string[];
 }
+
+/** With the value `true` on a pod or its controller: replicas that run and are not ready are standbys. */
+export const STANDBYS_ANNOTATION = "batuta.altlinux.org/standbys";
 
 /** A pod that became ready later than this after its start has recovered from a failure, in ms. */
 const MAX_START_MS = 10 * 60_000;
@@ -57,7 +64,37 @@ export function readListedPod(object: Tree): ListedPod {
     ...readError(object),
     hasLocalData: hasLocalData(object),
     sharesNode: hasHostAffinity(object),
+    hasStandbys: declaresStandbys(object),
+    references: listReferences(object.spec),
   };
+}
+
+/** Whether a pod or a controller has {@linkcode STANDBYS_ANNOTATION}. */
+export function declaresStandbys({ metadata }: Tree): boolean {
+  return valueAt(metadata, "annotations", STANDBYS_ANNOTATION) === "true";
+}
+
+/** The ConfigMaps and Secrets that the spec of a pod requires, as `KIND NAME`. */
+export function listReferences(spec: unknown): string[] {
+  const containers = ["initContainers", "containers"].flatMap((key) => asTrees(valueAt(spec, key)));
+  const volumes = asTrees(valueAt(spec, "volumes"));
+  const sources = [
+    ...volumes,
+    ...volumes.flatMap(({ projected }) => asTrees(valueAt(projected, "sources"))),
+    ...containers.flatMap(({ envFrom }) => asTrees(envFrom)),
+    ...containers.flatMap(({ env }) => asTrees(env)).map(({ valueFrom }) => asTree(valueFrom)),
+  ];
+  const references = sources.flatMap((source) =>
+    Object.entries({
+      ConfigMap: source.configMap ?? source.configMapRef ?? source.configMapKeyRef,
+      Secret: source.secret ?? source.secretRef ?? source.secretKeyRef,
+    }).flatMap(([kind, reference]) => {
+      const { name, secretName = name, optional } = asTree(reference);
+      return secretName && optional !== true ? `${kind} ${asText(secretName)}` : [];
+    })
+  );
+  // Kubernetes adds this one to every pod and every namespace.
+  return [...new Set(references)].filter((each) => each !== "ConfigMap kube-root-ca.crt");
 }
 
 function isReplica(pod: PlacementPod, { spec }: Tree): boolean {

@@ -47,7 +47,19 @@ export interface Page {
   readonly next: string;
 }
 
-type ListOptions = CallOptions & Pick<WatchOptions, "isFromCache"> & { readonly limit?: number };
+interface Form {
+  readonly isMetadataOnly?: boolean | undefined;
+}
+
+type ListOptions =
+  & CallOptions
+  & Form
+  & Pick<WatchOptions, "isFromCache">
+  & { readonly limit?: number };
+
+function acceptMetadata(kind: "PartialObjectMetadata" | "PartialObjectMetadataList") {
+  return { accept: `application/json;as=${kind};g=meta.k8s.io;v=v1` };
+}
 
 /** The path, ready for a further parameter. */
 export function asQuery(path: string): string {
@@ -60,7 +72,7 @@ export async function readPage(
   target: KubernetesTarget,
   path: string,
   token: string,
-  { isFromCache, limit = PAGE, ...options }: ListOptions,
+  { isFromCache, isMetadataOnly, limit = PAGE, ...options }: ListOptions,
 ): Promise<Page> {
   const from = token
     ? `&continue=${encodeURIComponent(token)}`
@@ -69,7 +81,10 @@ export async function readPage(
     method: "GET",
     target: `${path}limit=${limit}${from || ""}`,
     // The API server compresses only large replies. The tunnel costs more CPU than decompression.
-    headers: { "accept-encoding": "gzip" },
+    headers: {
+      "accept-encoding": "gzip",
+      ...isMetadataOnly && acceptMetadata("PartialObjectMetadataList"),
+    },
   }, { timeoutMs: SLOW_CALL_MS, ...options });
   assertSuccess(`read ${path.split("?", 1)[0]}`, target, reply);
   const { items, metadata } = parseTree(reply.text);
@@ -101,9 +116,13 @@ export async function listPages<T>(
   options: CallOptions,
 ): Promise<T[]> {
   const objects: T[] = [];
+  const { path, isMetadataOnly } = collection;
   let next = "";
   do {
-    const page = await readPage(caller, target, asQuery(collection.path), next, options);
+    const page = await readPage(caller, target, asQuery(path), next, {
+      ...options,
+      isMetadataOnly,
+    });
     for (const each of reducePage(collection, page.objects)) objects.push(each);
     next = page.next;
   } while (next !== "");
@@ -142,11 +161,18 @@ export async function* watchOnce(
   target: KubernetesTarget,
   collection: string,
   from: string,
-  { signal, seconds }: { readonly signal: AbortSignal; readonly seconds: number },
+  { signal, seconds, isMetadataOnly }: Form & {
+    readonly signal: AbortSignal;
+    readonly seconds: number;
+  },
 ): AsyncGenerator<Exclude<ObjectEvent, { kind: "all" }>, string, undefined> {
   const query = `watch=1&allowWatchBookmarks=true&timeoutSeconds=${seconds}`;
   const path = `${collection}${query}&resourceVersion=${encodeURIComponent(from)}`;
-  const response = await caller.stream(target, { method: "GET", target: path }, { signal });
+  const response = await caller.stream(target, {
+    method: "GET",
+    target: path,
+    ...isMetadataOnly && { headers: acceptMetadata("PartialObjectMetadata") },
+  }, { signal });
   if (response.status !== 200) {
     // Reading the whole body releases the connection.
     const reply = { status: response.status, text: await readText(response, MAX_EVENT) };

@@ -57,17 +57,25 @@ export function checkNotDeclined({ yes }: ConfirmOptions): void {
  *
  * @throws CodedError `cancelled` unless the user agrees.
  */
-export async function confirm(
+export async function confirm(confirmation: Confirmation, options: ConfirmOptions): Promise<void> {
+  await confirmOrChoose(confirmation, options);
+}
+
+/** {@linkcode confirm} with a second way to agree. Returns whether the user has typed that word. */
+export async function confirmOrChoose(
   { question, effects = [], name }: Confirmation,
   options: ConfirmOptions,
-): Promise<void> {
+  word?: string,
+): Promise<boolean> {
   checkNotDeclined(options);
   const terminal = options.yes ? undefined : findTerminal();
-  if (terminal === undefined) return;
+  if (terminal === undefined) return false;
   for (const effect of effects) write(terminal, `  ${oneLine(effect)}\n`);
-  const hint = name === undefined ? "[y/N]" : `Type "${name}" to confirm:`;
+  const hint = name === undefined ? `[${word ? `${word}/` : ""}y/N]` : `Type "${name}" to confirm:`;
   write(terminal, oneLine(`${question} ${hint} `));
   const line = new Uint8Array(4096);
   const answer = new TextDecoder().decode(line.subarray(0, await terminal.read(line) ?? 0)).trim();
+  if (name === undefined && answer.toLowerCase() === word) return true;
   if (name === undefined ? !/^y(?:es)?$/i.test(answer) : answer !== name) throw canceled();
+  return false;
 }

@@ -25,6 +25,7 @@ import {
 import { HEALTH_CHECK_PRESETS } from "./health_check_presets.ts";
 import { HOOK_SETTINGS } from "./hook_settings.ts";
 import { IMAGE_SETTINGS } from "./machine_image_settings.ts";
+import { isWorkloadName } from "./workload_names.ts";
 
 type Annotated = Pick<Metadata, "annotations"> | undefined;
 
@@ -34,6 +35,14 @@ const URL_SYNTAX = "a URL such as https://192.0.2.10:6443";
 
 const SECRET_DOCUMENT =
   /^(?:(?:DiscoveryIdentity|EtcdCA|Kube(?:Cluster|APIServerCA|AggregatorCA|ServiceAccount))Config|KubeEtcdEncryptionConfig(?:\+aescbc)?(?:\+identity)?)$/;
+
+const WORKLOADS = {
+  syntax: [
+    "one or more workloads as NAMESPACE/NAME, such as shop/web",
+    (text: string) => listOf(text).every(isWorkloadName),
+  ],
+  read: (text: string | undefined) => listOf(text?.toLowerCase()),
+} as const;
 
 /** All settings, by the name of their field in {@linkcode Settings}. */
 export const SETTINGS = {
@@ -300,11 +309,17 @@ export const SETTINGS = {
     examples: ["shop/web"],
     description:
       "comma-separated workloads, as `NAMESPACE/NAME`, whose replicas no drain waits for.",
-    syntax: [
-      "one or more workloads as NAMESPACE/NAME, such as shop/web",
-      (text) => listOf(text).every((name) => /^[a-z0-9-]+\/[a-z0-9.-]+$/i.test(name)),
-    ],
-    read: (text) => listOf(text?.toLowerCase()),
+    ...WORKLOADS,
+  },
+  standbyWorkloads: {
+    key: "batuta.altlinux.org/standby-workloads",
+    label: "Standby workloads",
+    group: "Disruptions",
+    flag: "--standby-workloads <names>",
+    examples: ["shop/scheduler"],
+    description: "comma-separated workloads, as `NAMESPACE/NAME`, of which only the leader is " +
+      "ready. A drain takes their other running replicas for standbys.",
+    ...WORKLOADS,
   },
   drainPodSelector: {
     key: "batuta.altlinux.org/drain-pod-selector",

@@ -51,7 +51,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     StagedChangeStopped
     StagedUpgradeNotPlanned NotificationDeliveryFailed NotificationTargetInvalid
     EarlierUpgradeUnfinished ManifestsLeftToApply
-    DisruptionBudgetExhausted HealthCheckFailed CordonUnknown
+    DisruptionBudgetExhausted HealthCheckFailed CordonUnknown WorkloadDown
     EtcdMemberUnhealthy EtcdDiskTooFull EtcdDefragmentationFailed
     DisabledAddonsRunning PodsPredateCA
     RemovalBlocked RepairBlocked RolloutStopped UpgradeCheckFailed UpgradeWaitsForMachine

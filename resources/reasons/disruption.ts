@@ -109,16 +109,29 @@ export const DisruptionReason = defineReasons({
     description: "A replica fails or has no room, so the rollout has stopped and the node is " +
       "uncordoned. Nothing shows that the change is the cause, so nothing is undone.",
     remedies: [
+      Fitted.deleteFailingPods,
       {
-        description:
-          "Fix the error of the pod. If a new replica has started since, resume the rollout.",
+        description: "Fix the error of the pod.",
         action: "fixWorkload",
         loss: NO_LOSS,
       },
+      Fitted.retryReplicas,
       Fitted.cancelRemovals,
       Fitted.undoAny,
-      Fitted.exemptFailing,
+      Fitted.acceptDowntime,
     ],
+  },
+  WorkloadDown: {
+    severity: "blocked",
+    message: (workloads: readonly string[]) =>
+      `no replica has been ready since a drain: ${listedNames(workloads, 10)}`,
+    description: "A drain has evicted the last ready replica of a workload, which has not come " +
+      "back. Nothing waits for it. `ctl explain` reports this code.",
+    remedies: [{
+      description: "Fix the error of the pod, or scale the workload to zero if nobody needs it.",
+      action: "fixWorkload",
+      loss: NO_LOSS,
+    }],
   },
   ChangeBreaksWorkload: {
     severity: "actionRequired",

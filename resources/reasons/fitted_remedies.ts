@@ -83,6 +83,9 @@ const DESCRIPTIONS = {
   unblockDrain: ["End what keeps the pod or the volume on the node, which the message names.", NO_LOSS],
   rebootAnyway: ["Let each machine reboot when its drain times out.", { loss: "protection", loses: "the protection of the pods that cannot be evicted" }],
   skipFailedHooks: ["Continue without the hook.", { loss: "protection", loses: "the hook, until you reset the setting" }],
+  deleteFailingPods: ["Delete a pod that crashes or fails its readiness probe, so that a new one starts.", NO_LOSS],
+  retryReplicas: ["Resume the rollout, if a new replica has started since.", MAY_FAIL_AGAIN],
+  acceptDowntime: ["Accept the workload's downtime, for this rollout only.", { loss: "protection", loses: "the workload's last ready replica" }],
   exemptFailing: ["Continue without waiting for the workload.", { loss: "protection", loses: "the workload's last ready replica, until you reset the setting" }],
 } as const satisfies Record<string, readonly [string, Loss]>;
 

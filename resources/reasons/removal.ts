@@ -17,6 +17,7 @@ export const RemovalReason = defineReasons({
     remedies: [
       RELAX_BUDGET,
       Fitted.cancelRemovals,
+      Fitted.acceptDowntime,
       Fitted.rebootAnyway,
       Fitted.releaseLeaving,
     ],
@@ -42,6 +43,7 @@ export const RemovalReason = defineReasons({
     remedies: [
       Fitted.unblockDrain,
       Fitted.cancelRemovals,
+      Fitted.acceptDowntime,
       Fitted.rebootAnyway,
       Fitted.releaseLeaving,
     ],

@@ -21,6 +21,7 @@ import { readHostNames } from "./name.ts";
 import { withMachine } from "./operations.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { type DryRunOptions, printDryRun } from "../plan/dry_run.ts";
+import { acceptedOf, type DowntimeOptions } from "../plan/downtime.ts";
 
 const POLL_MS = 1_000;
 
@@ -41,7 +42,7 @@ export async function runMachineCordon(
 /** Drains a machine's node, and waits until its pods are gone. */
 export async function runMachineDrain(
   word: string,
-  options: ConnectOptions & DryRunOptions & {
+  options: ConnectOptions & DryRunOptions & DowntimeOptions & {
     readonly now?: boolean;
     readonly wait: boolean;
     readonly timeout: string;
@@ -50,7 +51,12 @@ export async function runMachineDrain(
   const untilMs = Date.now() + readTimeout(options.timeout);
   const { now = false, dryRun = false } = options;
   await withMachine(word, options, async ({ state, operations, machine }) => {
-    const { effects } = await operations.drain({ machine, now, dryRun });
+    const { effects } = await operations.drain({
+      machine,
+      now,
+      dryRun,
+      acceptDowntime: acceptedOf(options),
+    });
     if (dryRun) return printDryRun(`drain machine ${word}`, effects);
     console.log(`machine ${word}: ${oneLine(effects.join("; "))}`);
     if (!options.wait) return;

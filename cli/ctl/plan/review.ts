@@ -37,9 +37,12 @@ import {
 } from "./consent.ts";
 import { formatEffects } from "./print.ts";
 import { checkDryRun, type RiskOptions } from "./risks.ts";
+import { confirmDrains, type DowntimeOptions } from "./downtime.ts";
+import { subjectsOf } from "../rollout/subjects.ts";
 
 /** The options `--dry-run`, `--yes` and `--accept-risk`. */
-export interface ReviewOptions extends ConnectOptions, RiskOptions, ConsentOptions, NowOption {
+export interface ReviewOptions
+  extends ConnectOptions, RiskOptions, ConsentOptions, NowOption, DowntimeOptions {
   readonly dryRun?: boolean;
 }
 
@@ -94,7 +97,12 @@ export async function reviewAndApply(
     return false;
   }
   if (confirmation.needsConsent && losesData(plan)) checkCanConsent(options);
-  if (asks) await confirm(confirmation, options);
+  const { accepted } = subjectsOf(channel);
+  if (asks && accepted) {
+    accepted.push(
+      ...await confirmDrains(confirmation, plan.preview?.workloadsAtStake ?? [], options),
+    );
+  } else if (asks) await confirm(confirmation, options);
   else checkNotDeclined(options);
   await applyChanges(channel, work, {
     fingerprint: plan.fingerprint,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** `--now` of the commands that start a rollout: `rollout resume --now` right after their write. @module */
+/** `--now` and `--accept-downtime` of the commands that start a rollout: `rollout resume` right after their write. @module */
 
 import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import { ctl } from "../../../lib/base/shell.ts";
@@ -10,38 +10,53 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { applyChanges } from "../plan/change_set.ts";
 import { followRollout, isCurrent } from "./follow.ts";
 import { subjectsOf } from "./subjects.ts";
-import { operationOfVerb, printEffects } from "./verb_request.ts";
+import { operationOfVerb, printEffects, type VerbOptions } from "./verb_request.ts";
 import { listClusters, listWrittenPatches } from "./wait.ts";
 
 /** The server records the rollout of a write within this time. */
 const RECORDING_MS = 120_000;
 
-/** Lets rollouts pass the maintenance windows. `namesOf` names the wanted ones of an operation. */
-export async function startNow(
+/** What a user has decided for a rollout before it exists. */
+export interface Decisions {
+  readonly now?: boolean | undefined;
+  readonly acceptDowntime: readonly string[];
+}
+
+/** Stores the decisions on new rollouts. `namesOf` names the wanted ones of an operation. */
+export async function decideOnRollouts(
   server: Server,
   cluster: string,
+  { now, acceptDowntime }: Decisions,
   namesOf: (operation: Operation) => string[],
 ): Promise<void> {
+  const steps = [
+    ...acceptDowntime.length > 0
+      ? [{ options: { acceptDowntime }, flags: ["--accept-downtime", acceptDowntime.join(",")] }]
+      : [],
+    ...now ? [{ options: { now }, flags: ["--now"] }] : [],
+  ];
+  if (steps.length === 0) return;
   const goal = { untilMs: Date.now() + RECORDING_MS, isReached: isCurrent };
   const { outcome, progress } = await followRollout(server, cluster, goal, () => {});
   const names = new Set(
     progress.operations.filter(({ phase }) => phase !== "watching").flatMap(namesOf),
   );
-  const results = await Array.fromAsync(
-    names,
-    (name) => startRollout(server, `${cluster}/${name}`),
-  );
+  const results = [];
+  for (const { options } of steps) {
+    for (const name of names) results.push(await resume(server, `${cluster}/${name}`, options));
+  }
   if (results.includes(true)) return;
-  const advice = `if it waits, run "${ctl("rollout", "resume", cluster, "--now")}"`;
+  const commands = steps.map(({ flags }) => `"${ctl("rollout", "resume", cluster, ...flags)}"`);
+  const advice = `if it waits, run ${commands.join(" and ")}`;
   const text = `The change is stored, but has no rollout in cluster "${cluster}"; ${advice}`;
   if (outcome !== "reached") throw new CodedError("deadlineExceeded", text);
   console.error(text);
 }
 
 /** Returns false if there is no such rollout. */
-async function startRollout({ channel }: Server, target: string): Promise<boolean> {
+async function resume({ channel }: Server, target: string, options: VerbOptions): Promise<boolean> {
   try {
-    printEffects(await applyChanges(channel, operationOfVerb("resume", target, { now: true })));
+    printEffects(await applyChanges(channel, operationOfVerb("resume", target, options)));
     return true;
   } catch (error) {
     if (codeOf(error) !== "notFound") throw error;
@@ -49,14 +64,15 @@ async function startRollout({ channel }: Server, target: string): Promise<boolea
   }
 }
 
-/** Starts the patches that the command has written. */
-export function startPatchesNow(options: ConnectOptions): Promise<void> {
+/** Stores the decisions on the patches that the command has written. */
+export function decideOnPatches(options: ConnectOptions & Pick<Decisions, "now">): Promise<void> {
   return withState(options, async (state, channel) => {
     const patches = listWrittenPatches(subjectsOf(options));
     for (const cluster of await listClusters(state)) {
-      await startNow(
+      await decideOnRollouts(
         { state, channel },
         cluster,
+        { now: options.now, acceptDowntime: subjectsOf(options).accepted ?? [] },
         // An operation names a deleted patch only if the history has the deletion.
         ({ kind }) => kind === "config" ? patches : [],
       );

@@ -15,6 +15,7 @@ import { readTimeout } from "../usage.ts";
 import { checkEnding, followRollout } from "./follow.ts";
 import { describeSettled, settledGoal } from "./goal.ts";
 import { holdsData, renderHolds, renderOperations } from "./render.ts";
+import { describeStillDown } from "../plan/downtime.ts";
 
 interface StatusOptions extends ConnectOptions, OutputOptions {
   readonly wait: boolean | undefined;
@@ -56,9 +57,9 @@ export async function runRolloutStatus(
     if (!isText) printOnce(cluster, ending.progress, options);
     checkEnding(ending, "The rollout", cluster);
     if (isText) {
-      writeOutput(
-        [...renderHolds(ending.progress), describeSettled(cluster, ending.progress), ""].join("\n"),
-      );
+      const last = describeSettled(cluster, ending.progress) +
+        await describeStillDown(state, cluster);
+      writeOutput([...renderHolds(ending.progress), last, ""].join("\n"));
     }
   });
 }

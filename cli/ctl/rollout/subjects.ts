@@ -22,6 +22,8 @@ export class Subjects {
   /** The command has followed these itself. */
   readonly stagedUpgrades = new Set<string>();
   readonly resources = new Map<string, Ref>();
+  /** The workloads whose downtime the user accepts; absent if the command cannot pass that on. */
+  accepted: string[] | undefined;
 
   /** Adds a resource whose cluster is looked up later. */
   addResource({ namespace, type, id }: Ref): void {

@@ -19,6 +19,7 @@ import { formatEffects } from "../plan/print.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
 import { readSeconds } from "../usage.ts";
 import type { MaintenancePause } from "../../../proto/gen/batuta/maintenance_pb.ts";
+import { acceptedOf } from "../plan/downtime.ts";
 
 /** The options of all verbs. */
 export interface VerbOptions extends ReviewOptions {
@@ -62,7 +63,8 @@ export function operationOfVerb(
   const { selector = "", all = false, now = false } = options;
   const except = (options.except ?? []).flatMap((list) => list.match(/[^\s,]+/g) ?? []);
   const { reason, until } = pauseOf(options);
-  return { case: "rollout", value: { verb, target, selector, all, reason, now, except, until } };
+  const value = { verb, target, selector, all, reason, now, except, until };
+  return { case: "rollout", value: { ...value, acceptDowntime: acceptedOf(options) } };
 }
 
 /** Prints the effects and warnings of a plan, if it has any. */

@@ -46,6 +46,9 @@ export async function runVerb(
     const unsupported = (["selector", "all", "except", "now", ...ofPause] as const)
       .find((flag) => options[flag] !== undefined);
     if (unsupported) throw usageError(`--${unsupported} cannot be used with ${kind}/NAME`);
+    if (options.acceptDowntime) {
+      throw usageError(`--accept-downtime cannot be used with ${kind}/NAME`);
+    }
     if (kind === "fleet") return await runOnStagedUpgrade(channel, verb, name, options);
     if (kind === "source") return await runOnSource(channel, verb, name, options);
     if (verb !== "undo") {

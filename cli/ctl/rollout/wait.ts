@@ -33,6 +33,7 @@ import { checkEnding, createLogDisplay, followRollout, type Goal, isCurrent } fr
 import { type Aftermath, describeSettled, settledGoal } from "./goal.ts";
 import { untilReadopted } from "./readoption.ts";
 import { type Subjects, subjectsOf } from "./subjects.ts";
+import { describeStillDown } from "../plan/downtime.ts";
 
 /** How often the clusters are looked at that are not being followed yet, and how many at once. */
 const SURVEY_MS = 10_000;
@@ -114,8 +115,10 @@ async function followAll(server: Server, clusters: string[], goal: Goal, isQuiet
     const display = isQuiet ? createLogDisplay(say) : undefined;
     const ending = await followRollout(server, cluster, { ...goal, isReached }, display);
     checkEnding(ending, "The rollout", cluster);
-    if (urgent === undefined) say(`${describeSettled(cluster, ending.progress)}\n`);
-    else others = [urgent, cluster, ...others.filter((id) => id !== urgent)];
+    if (urgent === undefined) {
+      const down = await describeStillDown(server.state, cluster);
+      say(`${describeSettled(cluster, ending.progress)}${down}\n`);
+    } else others = [urgent, cluster, ...others.filter((id) => id !== urgent)];
   }
 }
 

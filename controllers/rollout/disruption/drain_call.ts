@@ -45,7 +45,13 @@ export async function drainNode(
     for (const { controller } of present) if (controller !== "") owners.add(controller);
     return present.filter((pod) => !(onlyEvicts && pod.isTerminating));
   };
-  const { pods, isDone, blocker } = await drainRound({ ...kubernetes, listLeavingPods }, {
+  const accepted = replicas?.request === id ? replicas.acceptedPods : [];
+  const evict: DrainPort["evict"] = (target, pod, options) =>
+    kubernetes.evict(target, pod, {
+      ...options,
+      ...accepted.includes(pod.uid) && { ignoresBudgets: true },
+    });
+  const { pods, isDone, blocker } = await drainRound({ ...kubernetes, listLeavingPods, evict }, {
     node,
     isStrict,
     endsOnTimeout,

@@ -47,9 +47,9 @@ export function takeBaseline(cluster: ClusterPods, names: Iterable<string>): Tra
   });
 }
 
-/** Whether an operator has exempted a workload, which is named as `KIND NAMESPACE/NAME`. */
-export function isExempt(workload: string, exempt: readonly string[]): boolean {
-  return exempt.includes(withoutKind(workload));
+/** Whether a workload, as `KIND NAMESPACE/NAME`, is among those that a user has named. */
+export function isAmong(workload: string, names: readonly string[]): boolean {
+  return names.includes(withoutKind(workload));
 }
 
 /** The `NAMESPACE/NAME` of a workload. */

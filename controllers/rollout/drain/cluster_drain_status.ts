@@ -2,7 +2,7 @@
 
 /**
  * The one controller that moves replicas off a node, and allows its change, whatever the operation.
- * Start with `rule.ts`. It reads the pods only while a node waits.
+ * Start with `rule.ts`. It reads the pods only while a node waits, or a drained workload is down.
  *
  * @module
  */
@@ -79,7 +79,7 @@ type Facts = DrainFacts & {
 };
 
 /** The intervals between two passes, in ms. A large cluster's passes cost more. */
-const POLL_MS = { draining: 1_000, blocked: 3_000, idle: 10_000, perPod: 0.02 };
+const POLL_MS = { draining: 1_000, blocked: 3_000, idle: 10_000, down: 30_000, perPod: 0.02 };
 
 export function clusterDrainStatusController(ports: ClusterDrainPorts): Controller {
   return defineController({
@@ -95,6 +95,9 @@ export function clusterDrainStatusController(ports: ClusterDrainPorts): Controll
       const { spec } = plan;
       const write = { kind: "write", labels: { [LABEL_CLUSTER]: id }, spec } as const;
       if (spec.drains.length + spec.rollouts.length + spec.avoidedNodes.length === 0) {
+        if (spec.downWorkloads.length > 0) {
+          return { ...write, retryAfterMs: nextPollMs(plan, found) };
+        }
         // A finalizer that came and went with each rollout would conflict with users' writes.
         return found.waitsForReplicas || found.stored !== undefined
           ? write
@@ -137,8 +140,15 @@ export function withRefusals(
   return { ...spec, drains };
 }
 
-function nextPollMs({ spec, evictions }: DrainPlan, { cluster, requests }: Facts): number {
+function nextPollMs({ spec, evictions }: DrainPlan, { cluster, requests, nowMs }: Facts): number {
   if (spec.evictions.length > evictions.length) return 0;
+  if (requests.length === 0 && spec.downWorkloads.length > 0) {
+    // Most come back within seconds of their node, and some never do.
+    const downMs = Math.min(
+      ...spec.downWorkloads.map(({ sinceMs }) => sinceMs ? Math.abs(nowMs - sinceMs) : 0),
+    );
+    return Math.min(Math.max(POLL_MS.blocked, downMs / 10), POLL_MS.down);
+  }
   if (requests.every(({ stage }) => stage === "changing" || stage === "suspended")) {
     return POLL_MS.idle;
   }
@@ -159,7 +169,10 @@ async function gatherFacts(
   const [{ id }, stored, settings] = [metadata, current?.spec, settingsOf(metadata)];
   const waits = waitsForReplicas(settings, policy);
   const before = await listRequests(id, reader, clock.nowMs());
-  const target = before.some(isWaiting) ? await findKubernetesTarget(id, reader) : undefined;
+  const awaitsReturn = before.length === 0 && Boolean(stored?.downWorkloads.length);
+  const target = before.some(isWaiting) || awaitsReturn
+    ? await findKubernetesTarget(id, reader)
+    : undefined;
   const gather = async (cluster: Facts["cluster"]): Promise<Facts> => {
     const all = cluster === undefined
       ? before
@@ -172,6 +185,7 @@ async function gatherFacts(
       cluster,
       rollouts: await listRollouts(id, requests.filter(isWaiting), stored, reader),
       exempt: settings.exemptWorkloads,
+      standbys: settings.standbyWorkloads,
       waitsForReplicas: waits,
       attempts: {
         patchAttempt: maintenance?.spec.patchAttempt ?? 0,

@@ -35,10 +35,12 @@ import {
 import { isRecreating, listAvoidedNodes } from "./failures.ts";
 import { planNode, withState } from "./node_plan.ts";
 import type { ClusterPods, Replica } from "./replicas.ts";
-import { hasSameKeys, readRecords, updateWorkloads } from "./rollout_workloads.ts";
+import { hasSameKeys, listAccepted, readRecords, updateWorkloads } from "./rollout_workloads.ts";
 import { pack } from "./stored_workloads.ts";
 import { isSettled } from "./tracking.ts";
-import { byNeedForRoom } from "./baseline.ts";
+import { byNeedForRoom, isAmong, withoutKind } from "./baseline.ts";
+import { trackDownWorkloads } from "./down_workloads.ts";
+import { listBlockingBudgets } from "./pod_budgets.ts";
 import { isBlocked } from "./decision.ts";
 
 /** The next status, and the pods to evict before it is stored. */
@@ -93,8 +95,15 @@ export function planDrains(facts: DrainFacts): DrainPlan {
     ...pass.entries.filter(needsTaint).map(({ request }) => request.node),
     ...facts.failedNodes.filter((node) => stored?.avoidedNodes.includes(node)),
   ];
+  const emptied = nodesOf(
+    pass.entries.filter(({ request, drain }) =>
+      !isInPlace(request) && drain.state === State.ALLOWED
+    ),
+  );
+  const isLeaving = (pod: Replica): boolean => emptied.has(pod.node) || pass.evictions.has(pod);
   return {
     spec: create(ClusterDrainStatusSpecSchema, {
+      downWorkloads: trackDownWorkloads(facts, isLeaving),
       drains: pass.entries.map(({ drain }) => ({
         ...drain,
         mustYield: facts.isFixWaiting && isBlocked(drain),
@@ -150,7 +159,7 @@ function listEntries({ requests, stored, nowMs }: DrainFacts): Entry[] {
       request,
       drain: request.stage === "changing"
         ? { ...withState(drain, State.WAITING), pods: [], hasListedPods: false }
-        : { ...drain, session },
+        : { ...drain, session, keys: [...request.keys] },
     };
   }).sort((left, right) =>
     Number(isDisrupted(right)) - Number(isDisrupted(left)) ||
@@ -180,6 +189,7 @@ function withoutPods({ request, drain }: Entry, error: string, facts: DrainFacts
 function decideNodes(pass: Pass, cluster: ClusterPods, facts: DrainFacts): void {
   const { entries } = pass;
   const reserve = findFreeRoom(cluster)();
+  for (const pod of listUnscheduled(cluster)) reserve(pod);
   const cordoned = new Set(
     cluster.nodes.filter(({ isUnschedulable }) => isUnschedulable).map(({ name }) => name),
   );
@@ -196,8 +206,14 @@ function decideNodes(pass: Pass, cluster: ClusterPods, facts: DrainFacts): void 
       ...request,
       ...rollout,
       ...placeAmong(entries, entry, rebooting),
-      stored: { ...entry.drain, stoppedBy: [] },
+      stored: {
+        ...entry.drain,
+        ...findBudgetHolds(request, listAccepted(rollout, facts.requests), cluster),
+        stoppedBy: [],
+        failingPods: [],
+      },
       cluster,
+      standbys: facts.standbys,
       disrupted: nodesOf(disrupted),
       returning: nodesOf(disrupted.filter((other) => other.request.kind !== "departure")),
       waitsForReplicas: facts.waitsForReplicas,
@@ -211,7 +227,8 @@ function decideNodes(pass: Pass, cluster: ClusterPods, facts: DrainFacts): void 
     const workloads = records.values()
       .map((record) => ({ record, pods: cluster.replicas.get(record.name) ?? [] }))
       .filter((each) =>
-        each.pods.some(({ node }) => node === request.node) || !isSettled(each, context)
+        each.pods.some(({ node }) => node === request.node) || !isSettled(each, context) ||
+        cluster.missing?.has(each.record.name)
       )
       .map(({ record, pods }) => ({
         record,
@@ -229,6 +246,35 @@ function decideNodes(pass: Pass, cluster: ClusterPods, facts: DrainFacts): void 
     for (const pod of plan.evictions ?? []) pass.evictions.add(pod);
     if (request.stage !== "suspended") recreateFailedPods(pass, [...records.values()], context);
   }
+}
+
+/** The replicas that the scheduler has yet to try. Moved pods must not take their room. */
+function listUnscheduled({ replicas }: ClusterPods): Replica[] {
+  return [...replicas.values()].flatMap((pods) =>
+    pods.some(({ isReady }) => isReady)
+      ? pods.filter(({ node, isUnschedulable }) => node === "" && !isUnschedulable)
+      : []
+  );
+}
+
+function findBudgetHolds(
+  request: DrainRequest,
+  accepted: readonly string[],
+  cluster: ClusterPods,
+): Pick<NodeDrain, "acceptedPods" | "heldByBudget"> {
+  const held = isInPlace(request)
+    ? []
+    : cluster.pods.filter((pod) =>
+      pod.node === request.node && listBlockingBudgets(pod, cluster).length > 0
+    );
+  const { yes = [], no = [] } = Object.groupBy(
+    held,
+    ({ workload }) => isAmong(workload, accepted) ? "yes" : "no",
+  );
+  return {
+    acceptedPods: yes.map(({ uid }) => uid),
+    heldByBudget: [...new Set(no.map(({ workload }) => withoutKind(workload)))],
+  };
 }
 
 function nodesOf(entries: readonly Entry[]): Set<string> {

@@ -25,6 +25,7 @@ import type { DrainFacts } from "./facts.ts";
 import { type DrainPlan, planDrains } from "./cluster_plan.ts";
 import { type ClusterPods, readClusterPods, type Replica } from "./replicas.ts";
 import { withScales } from "./scales.ts";
+import { findMissingObjects } from "./missing_objects.ts";
 
 /** So many other ready replicas of a workload are read, and twice as many after each surprise. */
 const SAMPLED_REPLICAS = 3;
@@ -50,7 +51,9 @@ export async function gatherConfirmed<F extends DrainFacts>(
 ): Promise<F & { readonly plan?: DrainPlan }> {
   const { list, find, signal } = source;
   try {
-    let cluster = await readClusterPods(list);
+    const listed = await readClusterPods(list);
+    const missing = await findMissingObjects(listed, source);
+    let cluster: ClusterPods = { ...listed, missing };
     const isCached = list.reduced !== undefined && mayLag(cluster.listed);
     // The names of the nodes, and the UIDs of the pods.
     const confirmed = new Set<string>();
@@ -73,7 +76,7 @@ export async function gatherConfirmed<F extends DrainFacts>(
         const later = await gather(scaled);
         if (isSame(later.requests, facts.requests)) return { ...later, plan };
       } else {
-        cluster = await readClusterPods(list, pods);
+        cluster = { ...await readClusterPods(list, pods), missing };
         sampled *= 2;
       }
     }

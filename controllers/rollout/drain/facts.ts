@@ -35,6 +35,8 @@ export interface DrainRequest {
   /** The keys of its rollout. */
   readonly keys: readonly string[];
   readonly podSelector: string | undefined;
+  /** The workloads, as `NAMESPACE/NAME`, whose downtime a user has accepted for its rollout. */
+  readonly accepted?: readonly string[];
 }
 
 /** How far a rollout is. A removal, a repair or a requested drain counts as one without nodes. */
@@ -49,14 +51,20 @@ export interface RolloutNodes {
   readonly isPlainReboot?: boolean;
 }
 
-/** A cluster, as one rollout sees it. */
-export interface RolloutContext extends RolloutNodes {
+/** A cluster at the time of a plan or a decision. */
+export interface ClusterContext {
   readonly cluster: ClusterPods;
+  /** The cluster's setting: the workloads, as `NAMESPACE/NAME`, that have standbys. */
+  readonly standbys: readonly string[];
+  readonly nowMs: number;
+}
+
+/** A cluster, as one rollout sees it. */
+export interface RolloutContext extends RolloutNodes, ClusterContext {
   /** The nodes that are being changed or taken down, or may be at any moment. */
   readonly disrupted: ReadonlySet<string>;
   /** Those of them that will return. */
   readonly returning: ReadonlySet<string>;
-  readonly nowMs: number;
 }
 
 /** The drain of one node, and its place among the others. */
@@ -96,9 +104,10 @@ export interface DrainFacts {
   readonly requests: readonly DrainRequest[];
   /** The rollouts of the requests, and the stored ones that have not ended. */
   readonly rollouts: readonly RolloutNodes[];
-  /** Absent if no request waits. A string says why the pods could not be listed. */
+  /** Absent if no request waits and no workload is down. A string says why the pods could not be listed. */
   readonly cluster: ClusterPods | string | undefined;
   readonly exempt: readonly string[];
+  readonly standbys: readonly string[];
   readonly waitsForReplicas: boolean;
   readonly attempts: Pick<RolloutWorkloads, "patchAttempt" | "upgradeAttempt" | "drainAttempt">;
   /** The nodes on which a configuration has failed. */

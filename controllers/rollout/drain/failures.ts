@@ -150,9 +150,11 @@ export function advanceFailure(
   if (wasSlow) return undefined;
   return {
     ...failure,
-    state: isComparable ? State.CAUSED_BY_CHANGE : State.UNEXPLAINED,
-    message:
-      `${failure.message}, while a new replica has started on the unchanged node ${control.node}`,
+    // A plain reboot changes nothing, so a dependency may have come back meanwhile.
+    state: isComparable && !context.isPlainReboot ? State.CAUSED_BY_CHANGE : State.UNEXPLAINED,
+    message: `${failure.message}, while a new replica has started on ${
+      context.isPlainReboot ? "node" : "the unchanged node"
+    } ${control.node}`,
   };
 }
 

@@ -10,6 +10,7 @@ import {
   type NodeDrain,
   NodeDrain_State as State,
   type TrackedWorkload,
+  TrackedWorkload_Pin as Pin,
 } from "../../../proto/gen/batuta/drain_pb.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { TAINT_WAIT_MS } from "../../safety/timers.ts";
@@ -19,7 +20,8 @@ import { type Drain, isInPlace, type Workload } from "./facts.ts";
 import { diagnose, isRecreating } from "./failures.ts";
 import type { Replica } from "./replicas.ts";
 import { decide, type Decision, isLateCanary } from "./rule.ts";
-import { countReady } from "./tracking.ts";
+import { isStandby, looksLikeStandby } from "./standbys.ts";
+import { countReady, findAwaitedPod, isCrashLooping } from "./tracking.ts";
 
 /** The next step of one node. */
 export interface NodePlan {
@@ -29,6 +31,8 @@ export interface NodePlan {
   readonly records?: readonly TrackedWorkload[];
   readonly needsRoom?: boolean;
 }
+
+const MAX_FAILING_PODS = 3;
 
 type Decided = Decision & { readonly workload: Workload };
 
@@ -66,7 +70,9 @@ function planStop(decisions: readonly Decided[], facts: Drain): NodePlan | undef
   const first = stops.find(({ kind }) => kind === "blame") ?? stops[0];
   if (first === undefined) return undefined;
   const records = stops.map(({ workload }) =>
-    facts.stage === "suspended" ? workload.record : diagnose(workload, facts)
+    facts.stage === "suspended"
+      ? workload.record
+      : diagnose({ ...workload, record: withoutExcuse(workload, facts) }, facts)
   );
   // Until the new pod has failed or started, the first one may only have been slow.
   const hold = records.every(({ failure }) => isRecreating(failure))
@@ -74,10 +80,28 @@ function planStop(decisions: readonly Decided[], facts: Drain): NodePlan | undef
     : ReplicaNotReady(first.message);
   const reason = first.kind === "blame" ? ChangeBreaksWorkload(first.message) : hold;
   const stoppedBy = records.map(({ name }) => withoutKind(name));
-  return {
-    drain: { ...withState(facts.stored, State.STOPPED, reason), stoppedBy, avoidedSinceMs: 0 },
-    records,
-  };
+  const failingPods = stops.flatMap(({ workload }) => workload.pods)
+    .filter((pod) => mayRecoverWhenDeleted(pod, facts)).slice(0, MAX_FAILING_PODS).map(nameOf);
+  const stopped = withState(facts.stored, State.STOPPED, reason);
+  return { drain: { ...stopped, stoppedBy, failingPods, avoidedSinceMs: 0 }, records };
+}
+
+/**
+ * A stop uncordons the node, so the Pending replica may land beside the kept ones. They must not
+ * count as unable to move from then on, because the plan has promised to keep one.
+ */
+function withoutExcuse(workload: Workload, facts: Drain): TrackedWorkload {
+  const { record } = workload;
+  const lacksRoom = record.pin === Pin.NO_ROOM && record.isSpread && facts.changed.size > 0 &&
+    findAwaitedPod(workload, facts)?.isUnschedulable;
+  return lacksRoom ? { ...record, pin: Pin.NONE } : record;
+}
+
+/** A new pod helps only if this one has started, and costs nothing only without local data. */
+function mayRecoverWhenDeleted(pod: Replica, facts: Drain): boolean {
+  const crashes = pod.reason === "CrashLoopBackOff" || isCrashLooping(pod, facts);
+  const failsProbe = looksLikeStandby(pod, facts) && !isStandby(pod, facts);
+  return (crashes || failsProbe) && !pod.hasLocalData;
 }
 
 function planProgress(decisions: readonly Decided[], facts: Drain): NodePlan {

@@ -5,11 +5,14 @@
 import {
   asText,
   asTree,
+  isEvictedByDrain,
   type KubernetesPod,
   matchesSelector,
   type Tree,
   valueAt,
 } from "../../../adapters/kubernetes/objects.ts";
+import { type ClusterPods, isStorage } from "./replicas.ts";
+import type { PlacementPod } from "../../../adapters/kubernetes/placement_objects.ts";
 
 /** Why Kubernetes would refuse to evict a pod. */
 export interface PredictedRefusal {
@@ -48,4 +51,15 @@ export function predictRefusal(
   return isHealthy || valueAt(budget, "spec", "unhealthyPodEvictionPolicy") === "AlwaysAllow"
     ? undefined
     : { cause: "unready", budgets };
+}
+
+/**
+ * The budgets that keep a pod on its node until a user acts. A storage system and CloudNativePG lift
+ * their own budgets after the cordon, and those protect data, so no acceptance overrides them.
+ */
+export function listBlockingBudgets(pod: PlacementPod, cluster: ClusterPods): readonly Tree[] {
+  const switchesOver = "cnpg.io/cluster" in pod.labels &&
+    (cluster.replicas.get(pod.workload)?.length ?? 0) > 1;
+  if (!isEvictedByDrain(pod) || isStorage(pod) || switchesOver) return [];
+  return predictRefusal(cluster.budgets, pod)?.budgets ?? [];
 }

@@ -28,7 +28,9 @@ export type Replica = ListedPod & {
 };
 
 /** What the controller of a workload asks for. */
-type Desired = Pick<ListedController, "replicas" | "minReadyMs" | "isOrdered">;
+type Desired =
+  & Pick<ListedController, "replicas" | "minReadyMs" | "isOrdered">
+  & Partial<Pick<ListedController, "hasStandbys" | "references">>;
 
 /** A cluster at one moment. */
 export interface ClusterPods extends PlacementObjects {
@@ -43,6 +45,8 @@ export interface ClusterPods extends PlacementObjects {
   readonly desired: ReadonlyMap<string, Desired>;
   /** By workload, why its scale subresource could not be read. */
   readonly scaleErrors?: ReadonlyMap<string, string>;
+  /** By workload, an object that its pods require and that does not exist, as `KIND NAMESPACE/NAME`. */
+  readonly missing?: ReadonlyMap<string, string>;
 }
 
 /** Reads a cluster; its pods only if they are not given. */

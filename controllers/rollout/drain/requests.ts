@@ -41,7 +41,7 @@ import {
   DisruptionRequest,
   MachineDisruption,
 } from "../../../resources/maintenance/disruption.ts";
-import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
+import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
 import {
   isRolledBack,
   isUnfinished,
@@ -63,6 +63,7 @@ import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import { SESSION } from "../observer/verdict.ts";
 import { drainRequestOf } from "./decision.ts";
 import type { DrainRequest, RolloutNodes } from "./facts.ts";
+import { ClusterRolloutControl } from "../../../resources/maintenance/cluster_maintenance.ts";
 
 type ConfigStatus = Resource<typeof ClusterMachineConfigStatus>;
 
@@ -100,7 +101,8 @@ export const REQUEST_SOURCES = unread(group({
     (spec) => spec?.disruptionTicket || undefined,
   ),
   records: narrowedMany(MachineRolloutStatus, LABEL_CLUSTER, (spec) => spec?.desired),
-  budget: lookup(ClusterDisruptions),
+  controls: one(ClusterRolloutControl),
+  budget: lookup(ClusterDisruptions, Rollout),
   machine: quiet(group({ ...MACHINE_INPUTS, ...HOLD_INPUTS })),
 }));
 
@@ -133,7 +135,28 @@ export async function listRequests(
       requests.set(disruption.metadata.id, await ofDisruption(disruption, reader, nowMs));
     }
   }
-  return [...requests.values()];
+  const accepted = await readAccepted(cluster, reader);
+  return [...requests.values()].map((request) => ({
+    ...request,
+    accepted: [
+      ...request.accepted ?? [],
+      ...request.keys.flatMap((key) => accepted.get(key) ?? []),
+    ],
+  }));
+}
+
+/** By key, the workloads whose downtime is accepted. A later rollout of the same change has another ID. */
+async function readAccepted(cluster: string, reader: Reader): Promise<Map<string, string[]>> {
+  const { rollouts = [] } = (await reader.find(ClusterRolloutControl, cluster))?.spec ?? {};
+  const controls = rollouts.filter(({ acceptedWorkloads }) => acceptedWorkloads.length > 0);
+  if (controls.length === 0) return new Map();
+  const stored = await reader.list(Rollout, { labels: { [LABEL_CLUSTER]: cluster } });
+  const keys = new Map(
+    stored.flatMap(({ spec }) => spec.ended ? [] : [[spec.id, keyOfChange(spec.change)] as const]),
+  );
+  return new Map(
+    controls.map((each) => [keys.get(each.rollout) ?? each.rollout, each.acceptedWorkloads]),
+  );
 }
 
 /** Whether a disruption is emptying its node, or may have it down. */
@@ -220,9 +243,16 @@ async function ofDisruption(
 ): Promise<DrainRequest> {
   const { spec } = disruption;
   const { purpose, step } = spec;
-  const { request, waits } = await readMachine(disruption, drainRequestOf(spec), purpose, reader);
-  // A node that a user has drained stays cordoned after any other operation.
+  const { request: own, waits } = await readMachine(
+    disruption,
+    drainRequestOf(spec),
+    purpose,
+    reader,
+  );
   const asked = await reader.find(DisruptionRequest, disruption.metadata.id);
+  const accepted = asked?.spec.purpose === purpose ? asked.spec.acceptedWorkloads : [];
+  const request = { ...own, accepted };
+  // A node that a user has drained stays cordoned after any other operation.
   const staysCordoned = purpose === Purpose.DRAIN || isCordonRequested({ request: asked });
   const kind = purpose === Purpose.REMOVAL || staysCordoned ? "departure" : "reboot";
   if (step === Step.READY || spec.isBroken || !waits) {

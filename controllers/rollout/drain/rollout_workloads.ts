@@ -3,10 +3,9 @@
 /** Keeps the list of the workloads that a rollout protects. @module */
 
 import type { TrackedWorkload } from "../../../proto/gen/batuta/drain_pb.ts";
-import { isExempt, takeBaseline } from "./baseline.ts";
+import { isAmong, takeBaseline } from "./baseline.ts";
 import type { DrainFacts, DrainRequest, RolloutContext, RolloutNodes } from "./facts.ts";
 import { advanceFailure, withoutInterruptedDiagnosis } from "./failures.ts";
-import { overlapSinceMsOf } from "./handover.ts";
 import { unpack } from "./stored_workloads.ts";
 import { countReady, isCrashLooping, isSettled, trackWorkload } from "./tracking.ts";
 
@@ -27,6 +26,11 @@ export function listOwnNodes(
 ): Set<string> {
   const own = requests.filter((request) => hasSameKeys(request, rollout));
   return new Set([...rollout.pending, ...own.map(({ node }) => node)]);
+}
+
+/** The workloads whose downtime a user has accepted for a rollout. */
+export function listAccepted(rollout: RolloutNodes, requests: readonly DrainRequest[]): string[] {
+  return requests.flatMap((request) => hasSameKeys(request, rollout) && request.accepted || []);
 }
 
 /** The stored records. A retry ends the failures, but keeps what was known before the first change. */
@@ -71,9 +75,8 @@ export function updateWorkloads(
     pods.map((pod) => isCrashLooping(pod, context) ? { ...pod, isReady: true } : pod),
   ]));
   for (const fresh of takeBaseline({ ...cluster, nodes, replicas }, replicas.keys())) {
-    const { pin, isReplicated, isSpread, expectedReady, wanted, overlapSinceMs } =
-      records.get(fresh.name) ??
-        withReplicaCount(fresh, context);
+    const { pin, isReplicated, isSpread, expectedReady, wanted } = records.get(fresh.name) ??
+      withReplicaCount(fresh, context);
     records.set(fresh.name, {
       ...fresh,
       pin,
@@ -81,12 +84,12 @@ export function updateWorkloads(
       isSpread,
       expectedReady,
       wanted,
-      overlapSinceMs,
     });
   }
+  const unprotected = [...facts.exempt, ...listAccepted(context, facts.requests)];
   for (const [name, before] of records) {
     const pods = cluster.replicas.get(name) ?? [];
-    if (isExempt(name, facts.exempt)) records.delete(name);
+    if (isAmong(name, unprotected)) records.delete(name);
     else if (!isSettled({ record: before, pods }, context)) {
       const evicting = facts.stored?.evictions ?? [];
       const resumed = withoutInterruptedDiagnosis({ record: before, pods }, evicting, nowMs);
@@ -114,7 +117,7 @@ function withReplicaCount(
   });
   return hasBroken
     ? { ...record, isReplicated: true, isSpread: true }
-    : { ...record, isReplicated: ready > 1, overlapSinceMs: overlapSinceMsOf(pods, context.nowMs) };
+    : { ...record, isReplicated: ready > 1 };
 }
 
 /** A second patch that joins an unfinished one must not take a replica that the first had to keep. */

@@ -9,6 +9,8 @@
  * 3. A replica that does not become ready stops the rollout.
  * 4. Pods that cannot move stay until the node is allowed to go down.
  *
+ * It is not asked about a workload that is exempt, or whose downtime a user has accepted.
+ *
  * @module
  */
 
@@ -17,11 +19,13 @@ import {
   ReplicaFailure_State as FailureState,
   TrackedWorkload_Pin as Pin,
 } from "../../../proto/gen/batuta/drain_pb.ts";
-import { CANARY_DRAIN_MS, NETWORK_PROOF_MS } from "../../safety/timers.ts";
-import { findLastOfDegraded } from "./degraded.ts";
+import { CANARY_DRAIN_MS, NETWORK_PROOF_MS, REPLICA_START_MS } from "../../safety/timers.ts";
 import { type Drain, isInPlace, type Workload } from "./facts.ts";
 import { isStateless, type Replica } from "./replicas.ts";
 import { countReady, describeAwaited, findAwaitedPod, hasLostRoom, isOverdue } from "./tracking.ts";
+import { findKeptReplicas } from "./kept_replicas.ts";
+import { isStandby } from "./standbys.ts";
+import { nameOf } from "./evictions.ts";
 
 /** The answer for one workload. */
 export type Decision =
@@ -35,6 +39,7 @@ export function decide(workload: Workload, drain: Drain): Decision {
   return stopForFailure(workload) ??
     awaitReplacements(workload, drain) ??
     awaitSecondReplica(workload, drain) ??
+    awaitRepair(workload, drain) ??
     moveReplicas(workload, drain) ??
     awaitLateFailure(workload, drain) ??
     keepLastReplica(workload, drain);
@@ -71,28 +76,53 @@ function awaitReplacements(workload: Workload, drain: Drain): Decision | undefin
   return awaitReplica(workload, drain);
 }
 
-/** The rollout stops before its first node, unless that node's reboot may repair the other replica. */
-function awaitSecondReplica(workload: Workload, drain: Drain): Decision | undefined {
-  if (isInPlace(drain) || drain.stored.state === State.ALLOWED) return undefined;
-  const { record, pods } = workload;
-  // A second replica that has only just become ready may yet turn out to be a standby.
+/** A second replica that has only just become ready, or a standby that has only just started. */
+function awaitSecondReplica({ record, pods }: Workload, drain: Drain): Decision | undefined {
+  if (isInPlace(drain) || drain.stored.state === State.ALLOWED || record.isReplicated) {
+    return undefined;
+  }
   const isSafe = ({ isReady, node }: Replica): boolean =>
     isReady && node !== drain.node && !drain.disrupted.has(node);
-  const isAtStake = pods.some(({ node }) => node === drain.node) && !pods.some(isSafe);
-  if (!record.isReplicated && countReady(pods, drain) > 1 && isAtStake) {
+  if (!pods.some(({ node }) => node === drain.node) || pods.some(isSafe)) return undefined;
+  if (countReady(pods, drain) > 1) {
     return {
       kind: "wait",
       message: `the second replica of ${record.name} has only just become ready`,
     };
   }
-  const last = findLastOfDegraded(workload, drain);
-  if (last === undefined) return undefined;
-  const comesLater = drain.changed.size === 0 && drain.pending.has(last.node) &&
-    !pods.some(({ node }) => node === drain.node);
-  if (last.node !== drain.node && !comesLater) return undefined;
+  // No probe tells when a standby can take over, so it gets the time that a start takes.
+  const startMs = Math.min(record.startMs, REPLICA_START_MS);
+  const standbys = pods.filter((pod) => isStandby(pod, drain));
+  const isStarting = standbys.length > 0 &&
+    standbys.every(({ runningSinceMs }) => Math.abs(drain.nowMs - runningSinceMs) < startMs);
+  return isStarting && pods.some(({ isReady, node }) => isReady && node === drain.node)
+    ? { kind: "wait", message: `the standby of ${record.name} has only just started` }
+    : undefined;
+}
+
+/** The rollout stops before its first node, unless that node's reboot may repair the workload. */
+function awaitRepair(workload: Workload, drain: Drain): Decision | undefined {
+  if (isInPlace(drain) || drain.stored.state === State.ALLOWED) return undefined;
+  const { record: { name }, pods } = workload;
+  const { cause, pods: kept = [] } = findKeptReplicas(workload, drain) ?? {};
+  const stopsEarly = drain.changed.size === 0 && !pods.some(({ node }) => node === drain.node);
+  const pod = kept.find(({ node }) => node === drain.node || stopsEarly && drain.pending.has(node));
+  if (pod === undefined) return undefined;
+  if (cause === "cannotStart") {
+    const missing = drain.cluster.missing?.get(name);
+    const message = `pod ${
+      nameOf(pod)
+    } of ${name} could not start again, because ${missing} does not exist`;
+    // An operator may be replacing the object.
+    const isLate = Math.abs(drain.nowMs - drain.stored.sinceMs) >= REPLICA_START_MS;
+    return { kind: isLate ? "stop" : "wait", message };
+  }
+  const stake = cause === "last"
+    ? `${pod.node} has the last ready replica`
+    : `the StatefulSet would not create ${pod.name} again before that`;
   return {
     kind: isOverdue(workload, drain) ? "stop" : "wait",
-    message: `${describeAwaited(workload, drain)}, and ${last.node} has the last ready replica`,
+    message: `${describeAwaited(workload, drain)}, and ${stake}`,
   };
 }
 
@@ -188,6 +218,11 @@ function listMovable(workload: Workload, drain: Drain): Replica[] {
 /** The movable pods of the node, without the replica that must stay. */
 function listSpareReplicas(workload: Workload, drain: Drain): Replica[] {
   const movable = listMovable(workload, drain);
+  // A standby moves before its leader, so that it can take over.
+  const standbys = movable.filter((pod) => isStandby(pod, drain));
+  if (standbys.length > 0 && workload.pods.every(({ node }) => node === drain.node)) {
+    return standbys;
+  }
   if (!hasLastReplica(workload, drain)) return movable;
   const ready = workload.pods.filter(({ node, isReady }) => node === drain.node && isReady);
   const kept = ready.find((pod) => !movable.includes(pod)) ?? ready[0];

@@ -25,6 +25,8 @@ const FIXED_SEEDS = [
   64,
   // A replacement recovers from a long failure, and has yet to reach its minReadySeconds.
   222,
+  // Moved pods take the room of a gated replica, which lands beside the kept ones after the stop.
+  271,
 ];
 
 const KINDS = [

@@ -54,6 +54,7 @@ async function plan(
     rollouts: [{ keys, changed: new Map(), pending: new Set(pending) }],
     cluster: await readClusterPods((path) => Promise.resolve(objects[path] ?? [])),
     exempt: [],
+    standbys: [],
     waitsForReplicas: true,
     attempts: { patchAttempt: 0, upgradeAttempt: "", drainAttempt: 0 },
     failedNodes: [],

@@ -6,6 +6,7 @@ import type { Tree } from "../../../adapters/kubernetes/objects.ts";
 import {
   type App,
   constraintsOf,
+  containersOf,
   CRASH_LOOP,
   CUSTOM_API,
   hasVolume,
@@ -64,10 +65,10 @@ export class TestCluster {
   }
 
   /** Returns false if a PodDisruptionBudget refuses. */
-  evict(uid: string): boolean {
+  evict(uid: string, ignoresBudgets = false): boolean {
     const pod = this.pods.find((each) => each.uid === uid && each.endsMs === undefined);
     if (pod === undefined) return true;
-    if (pod.isReady && this.#countSpare(pod.app) <= 0) return false;
+    if (!ignoresBudgets && pod.isReady && this.#countSpare(pod.app) <= 0) return false;
     // A pod without a container uses no grace period.
     const terminationMs = lacksConfigMap(pod) ? undefined : pod.app.terminationMs;
     pod.endsMs = this.nowMs + (terminationMs ?? TERMINATION_MS);
@@ -99,17 +100,24 @@ export class TestCluster {
       case "poddisruptionbudgets":
         return this.apps.filter(({ minAvailable }) => minAvailable).map((app) => ({
           metadata: { namespace: "shop", name: app.name },
-          spec: { selector: { matchLabels: { app: app.name } } },
+          spec: {
+            selector: { matchLabels: { app: app.name } },
+            unhealthyPodEvictionPolicy: "AlwaysAllow",
+          },
           status: { disruptionsAllowed: Math.max(0, this.#countSpare(app)) },
         }));
+      case "configmaps":
+        return this.apps.filter(({ fault }) => fault !== "missingConfigMap")
+          .map(({ name }) => ({ metadata: { namespace: "shop", name } }));
       default:
         return this.apps.filter((app) => path.endsWith(`/${kindOf(app).toLowerCase()}s`))
-          .map(({ name, nodes, minReadySeconds, isOrdered }) => ({
-            metadata: { namespace: "shop", name },
+          .map((app) => ({
+            metadata: { namespace: "shop", name: app.name },
             spec: {
-              replicas: nodes.length,
-              minReadySeconds,
-              podManagementPolicy: isOrdered ? "OrderedReady" : "Parallel",
+              replicas: app.nodes.length,
+              minReadySeconds: app.minReadySeconds,
+              podManagementPolicy: app.isOrdered ? "OrderedReady" : "Parallel",
+              template: { spec: { containers: containersOf(app) } },
             },
           }));
     }
@@ -197,6 +205,7 @@ export class TestCluster {
     if (node === undefined || node.isDown || app.fault === "outage" || lacksConfigMap(pod)) {
       return false;
     }
+    if (pod.failsProbe || app.fault === "probe" && pod.createdMs > START_MS) return false;
     if (isInCrashLoop(pod)) {
       return (this.nowMs - startedMs) % CRASH_LOOP.cycleMs < CRASH_LOOP.runMs;
     }

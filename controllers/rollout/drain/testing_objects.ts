@@ -4,6 +4,7 @@
 
 import type { Tree } from "../../../adapters/kubernetes/objects.ts";
 import { ROLLOUT_TAINT } from "../../../adapters/kubernetes/placement_objects.ts";
+import { STANDBYS_ANNOTATION } from "../../../adapters/kubernetes/listed_pod.ts";
 
 /** A workload in the namespace `shop`. Each pod requests one CPU. */
 export interface App {
@@ -34,12 +35,16 @@ export interface App {
   readonly creationMs?: number;
   /** The `minAvailable` of its PodDisruptionBudget. */
   readonly minAvailable?: number;
+  /** What says that a `leaderOnly` workload has standbys; by default the annotation of its pods. */
+  readonly standbys?: "annotation" | "vault" | "nothing";
+  /** Its pods name the ConfigMap that the fault `missingConfigMap` deletes. */
+  readonly namesConfigMap?: boolean;
   /** The former leader is still ready beside the new one. */
   isHandingOver?: boolean;
   /** How the change harms it. */
   harm?: "none" | "allPods" | "newPods" | "label" | "crashLoop";
-  /** A fault that has nothing to do with the change. */
-  fault?: "none" | "outage" | "missingConfigMap" | "quota" | "crashLoop" | "pastCrash";
+  /** A fault that has nothing to do with the change. With `probe`, new pods run and are not ready. */
+  fault?: "none" | "outage" | "probe" | "missingConfigMap" | "quota" | "crashLoop" | "pastCrash";
 }
 
 export interface TestNode {
@@ -57,6 +62,8 @@ export interface TestPod {
   readonly createdMs: number;
   /** It belongs to a newer release. */
   isNewRelease?: boolean;
+  /** It runs, and fails its readiness probe. */
+  failsProbe?: boolean;
   node: TestNode | undefined;
   startedMs: number;
   isReady: boolean;
@@ -120,6 +127,11 @@ export function constraintsOf({ name, kind, harm }: App): Tree {
   };
 }
 
+export function containersOf({ namesConfigMap, name }: App): Tree[] {
+  const envFrom = namesConfigMap ? [{ configMapRef: { name } }] : [];
+  return [{ readinessProbe: {}, resources: { requests: { cpu: "1" } }, envFrom }];
+}
+
 export function nodeObject(node: TestNode, cpus: number): Tree {
   const [{ name, isCordoned, isDown }, { labels, taints }] = [node, placementOf(node)];
   return {
@@ -176,6 +188,7 @@ function restartsOf(pod: TestPod, nowMs: number): Tree | undefined {
 export function podObject(pod: TestPod, nowMs: number): Tree {
   const { app, uid, node } = pod;
   const reason = isGated(pod, nowMs) ? "SchedulingGated" : "Unschedulable";
+  const { standbys = app.kind === "leaderOnly" ? "annotation" : "nothing" } = app;
   const waiting = waitingStateOf(pod, nowMs);
   const running = { startedAt: new Date(pod.startedMs + (app.creationMs ?? 0)).toISOString() };
   return {
@@ -183,7 +196,16 @@ export function podObject(pod: TestPod, nowMs: number): Tree {
       namespace: "shop",
       name: app.isOrdered ? `${app.name}-${pod.ordinal}` : uid,
       uid,
-      labels: { app: app.name, "pod-template-hash": pod.isNewRelease ? "2" : "1" },
+      labels: {
+        app: app.name,
+        "pod-template-hash": pod.isNewRelease ? "2" : "1",
+        ...standbys === "vault" &&
+          {
+            "vault-active": String(pod.isReady),
+            "vault-sealed": String(app.fault === "probe" && pod.createdMs > START_MS),
+          },
+      },
+      annotations: standbys === "annotation" ? { [STANDBYS_ANNOTATION]: "true" } : {},
       ownerReferences: [{ ...ownerOf(pod), uid: app.name, controller: true }],
       creationTimestamp: new Date(pod.createdMs).toISOString(),
       deletionTimestamp: pod.endsMs && new Date(pod.endsMs).toISOString(),
@@ -192,7 +214,7 @@ export function podObject(pod: TestPod, nowMs: number): Tree {
       nodeName: node?.name,
       schedulingGates: isGated(pod, nowMs) ? [{ name: "example.org/quota" }] : [],
       ...constraintsOf(app),
-      containers: [{ readinessProbe: {}, resources: { requests: { cpu: "1" } } }],
+      containers: containersOf(app),
       volumes: [
         ...hasVolume(app)
           ? [{ persistentVolumeClaim: { claimName: `${app.name}-${pod.ordinal}` } }]

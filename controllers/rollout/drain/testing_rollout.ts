@@ -14,6 +14,10 @@ import { findReplicaWait, needsUncordon } from "./decision.ts";
 import type { DrainFacts, DrainRequest, RolloutNodes } from "./facts.ts";
 import type { TestCluster } from "./testing_cluster.ts";
 import type { TestNode } from "./testing_objects.ts";
+import type { ForecastFacts } from "./forecast.ts";
+import { findMissingObjects } from "./missing_objects.ts";
+import { readClusterPods } from "./replicas.ts";
+import { withScales } from "./scales.ts";
 
 /** A Kubernetes upgrade differs from a patch only in that it has no canary. */
 export type TestOperation = "patch" | "kubernetes" | "reboot" | "removal";
@@ -32,6 +36,8 @@ export class TestRollout {
   changesNetwork = false;
   isPlainReboot = false;
   exempt: string[] = [];
+  standbys: string[] = [];
+  accepted: string[] = [];
   patchAttempt = 0;
   keys = ["change"];
   status: ClusterDrainStatusSpec | undefined;
@@ -63,6 +69,15 @@ export class TestRollout {
     return this.operation === "patch" || this.operation === "kubernetes";
   }
 
+  /** The facts of a plan that is made now. */
+  async readForecastFacts(): Promise<ForecastFacts> {
+    const { source, exempt, standbys, cluster: { nowMs } } = this;
+    const listed = await withScales(await readClusterPods(source.list), source.find);
+    const cluster = { ...listed, missing: await findMissingObjects(listed, source) };
+    const nodes = new Set(this.queue.map(({ name }) => name));
+    return { cluster, nowMs, nodes, exempt, standbys, kind: this.#kind };
+  }
+
   async run(minutes: number, isReached: () => boolean = () => this.isDone): Promise<void> {
     const endMs = this.cluster.nowMs + minutes * 60_000;
     while (!isReached() && this.cluster.nowMs < endMs) {
@@ -90,7 +105,7 @@ export class TestRollout {
     node.isCordoned = !this.isInPlace && !needsUncordon(drain, node.name);
     if (findReplicaWait(drain, node.name) !== undefined) return;
     const remaining = this.isInPlace ? [] : cluster.pods.filter((pod) => pod.node === node);
-    for (const { uid } of remaining) cluster.evict(uid);
+    for (const { uid } of remaining) cluster.evict(uid, drain?.acceptedPods.includes(uid));
     if (remaining.length > 0) return;
     node.isDown = !this.isInPlace;
     if (operation !== "removal") node.changedMs = cluster.nowMs;
@@ -108,13 +123,15 @@ export class TestRollout {
         rollouts: this.#listRollouts(requests),
         cluster: this.hasApi ? pods : "no answer",
         exempt: this.exempt,
+        standbys: this.standbys,
         waitsForReplicas: this.waitsForReplicas,
         attempts: { patchAttempt: this.patchAttempt, upgradeAttempt: "", drainAttempt: 0 },
         failedNodes: [],
         isFixWaiting: false,
         nowMs: cluster.nowMs,
       });
-    const facts: DrainFacts & { readonly plan?: DrainPlan } = isWaiting
+    const awaitsReturn = requests.length === 0 && Boolean(stored?.downWorkloads.length);
+    const facts: DrainFacts & { readonly plan?: DrainPlan } = isWaiting || awaitsReturn
       ? await gatherConfirmed(this.source, stored, gather)
       : await gather(undefined);
     const { spec, evictions } = facts.plan ?? planDrains(facts);
@@ -129,14 +146,17 @@ export class TestRollout {
     for (const node of cluster.nodes) node.isTainted = spec.avoidedNodes.includes(node.name);
   }
 
-  #requestOf(node: TestNode): DrainRequest {
-    const { name } = node;
-    const kinds = {
+  get #kind(): DrainRequest["kind"] {
+    return ({
       patch: this.#finished === 0 ? "canary" : "inPlace",
       kubernetes: "inPlace",
       reboot: "reboot",
       removal: "departure",
-    } as const;
+    } as const)[this.operation];
+  }
+
+  #requestOf(node: TestNode): DrainRequest {
+    const { name } = node;
     const keys = this.operation === "removal" ? [name] : this.keys;
     return {
       machine: name,
@@ -145,8 +165,9 @@ export class TestRollout {
       session: "",
       keys,
       podSelector: undefined,
+      accepted: this.accepted,
       changesNetwork: this.changesNetwork,
-      kind: kinds[this.operation],
+      kind: this.#kind,
       stage: this.#stageOf(node),
     };
   }

@@ -15,8 +15,8 @@ import {
 } from "../../safety/timers.ts";
 import { countNodes } from "./baseline.ts";
 import type { RolloutContext, Workload } from "./facts.ts";
-import { hasHandedOver, overlapSinceMsOf } from "./handover.ts";
 import { countWanted, type Replica } from "./replicas.ts";
+import { hasDeclaredStandbys, isStandby } from "./standbys.ts";
 
 /** The nodes' allocatable memory varies by less than this between two kernels. */
 const CAPACITY_TOLERANCE = 0.02;
@@ -81,7 +81,10 @@ export function isCrashLooping(pod: Replica, context: Pick<RolloutContext, "nowM
 }
 
 /** The number of ready replicas, without those that are only between two crashes. */
-export function countReady(pods: readonly Replica[], context: RolloutContext): number {
+export function countReady(
+  pods: readonly Replica[],
+  context: Pick<RolloutContext, "nowMs">,
+): number {
   return pods.filter((pod) => pod.isReady && !isCrashLooping(pod, context)).length;
 }
 
@@ -176,17 +179,19 @@ function trackReplicas(
   const { cluster, changed, disrupted, returning, nowMs } = context;
   const ready = pods.filter(({ isReady }) => isReady);
   const steady = ready.filter((pod) => hasStayedReady(pod, context));
-  // A former leader stays ready beside the new one until its probe has failed often enough.
-  const lasting = steady.filter((pod) =>
-    Math.abs(nowMs - pod.readyChangedMs) >= pod.detectionMs + STAYS_READY_MS
-  );
+  // A leader and its successor are both ready for a moment. Most recognized programs can also run
+  // with ready standbys, so labels excuse no replica that this rollout has evicted or changed.
+  const isUntouched = ({ node }: Replica): boolean =>
+    record.expectedReady === 0 && !changed.has(node);
+  const hasOneLeader = ready.length === 1 &&
+    pods.some((pod) =>
+      isStandby(pod, context) && (hasDeclaredStandbys(pod, context) || isUntouched(pod))
+    );
   const mayLackPods = returning.size > 0 || cluster.terminating.has(record.name) ||
     pods.length < record.wanted;
   const isOnOneNode = ready.length > 1 && countNodes(pods) === 1 && !mayLackPods;
   return {
-    ...!record.isReplicated && lasting.length > 1 &&
-      { isReplicated: true, overlapSinceMs: overlapSinceMsOf(pods, nowMs) },
-    ...hasHandedOver({ record, pods }, context) && { isReplicated: false, overlapSinceMs: 0 },
+    isReplicated: steady.length > 1 || (record.isReplicated && !hasOneLeader),
     isSpread: countNodes(ready) > 1 || (record.isSpread && !isOnOneNode),
     isVerified: record.isVerified ||
       steady.some(({ node }) => changed.has(node) && !disrupted.has(node)),
@@ -248,14 +253,10 @@ function trackReplacements(workload: Workload, context: RolloutContext): Partial
   return fitsNowhere ? { pin: Pin.NO_ROOM } : {};
 }
 
-/**
- * Two replicas that were both ready only for a moment were a leader and its successor. The one that
- * now runs without an error, and does not become ready, is the standby.
- */
+/** Two replicas were ready at the eviction, because the leader was changing. */
 function awaitsStandby(workload: Workload, context: RolloutContext): boolean {
   const { record, pods } = workload;
   const pod = findAwaitedPod(workload, context);
-  const runs = pod !== undefined && pod.node !== "" && pod.reason === "" && !pod.hasRestarted;
-  return runs && !record.isReplicated && countReady(pods, context) > 0 &&
-    isOverdue(workload, context);
+  return pod !== undefined && isStandby(pod, context) && !record.isReplicated &&
+    countReady(pods, context) > 0;
 }

@@ -6,7 +6,6 @@ import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import type { Tree } from "../../../adapters/kubernetes/objects.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { takeBaseline } from "./baseline.ts";
-import { findLastOfDegraded } from "./degraded.ts";
 import { readClusterPods } from "./replicas.ts";
 import { TestCluster } from "./testing_cluster.ts";
 import type { App } from "./testing_objects.ts";
@@ -183,60 +182,12 @@ Deno.test("the node of a failing replica reboots, and that of the last one does 
   deepStrictEqual(rollout.cluster.nodes.map(({ changedMs }) => !!changedMs), [true, false, false]);
 });
 
-Deno.test("the last ready member of an ordered StatefulSet stays if an earlier one is Pending", async () => {
-  const outcomeWith = (nodes: string, isOrdered: boolean): Promise<string> =>
-    outcomeOf(start("reboot", web(nodes, { kind: "localVolume", isOrdered })));
-  // There is no node x.
-  strictEqual(await outcomeWith("xb", true), "open ReplicaNotReady 1");
-  match(await outcomeWith("xb", false), /^done/);
-  match(await outcomeWith("bx", true), /^done/);
-  match(await outcomeWith("abc", true), /^done/);
-});
-
-Deno.test("a replica whose container has just started is no standby yet", async () => {
-  const cluster = new TestCluster(["a", "b"], 8, [web("ab", { kind: "leaderOnly" })], () => 0);
-  const isKept = async (runsForMs: number): Promise<boolean> => {
-    const running = { startedAt: new Date(cluster.nowMs - runsForMs).toISOString() };
-    const objects = cluster.list("pods").map((pod) => ({
-      ...pod,
-      status: { ...pod.status as Tree, containerStatuses: [{ state: { running } }] },
-    }));
-    const pods = await readClusterPods((path) =>
-      Promise.resolve(path.endsWith("/pods") ? objects : cluster.list(path))
-    );
-    return takeBaseline(pods, pods.replicas.keys()).some((record) =>
-      findLastOfDegraded({ record, pods: pods.replicas.get(record.name) ?? [] }, {
-        cluster: pods,
-        nowMs: cluster.nowMs,
-      })
-    );
-  };
-  deepStrictEqual([await isKept(5_000), await isKept(90_000)], [true, false]);
-});
-
 Deno.test("a workload with one replica left holds no patch, and no reboot once exempt", async () => {
   const app = web("bc", { fault: "quota" });
   strictEqual(await outcomeOf(startDegraded("patch", app)), "done 1");
   const rollout = startDegraded("reboot", app);
   rollout.exempt = ["shop/web"];
   strictEqual(await outcomeOf(rollout), "done 0");
-});
-
-Deno.test("a standby, a stuck release and a replica without room stop nothing", async () => {
-  strictEqual(await outcomeOf(start("reboot", web("ab", { kind: "leaderOnly" }))), "done 1");
-
-  const stuck = start("reboot", web("ca"));
-  stuck.onStep = () => {
-    for (const pod of stuck.cluster.pods) pod.isNewRelease = pod.ordinal === 1;
-  };
-  stuck.onStep();
-  stuck.cluster.advance(4_000);
-  strictEqual(await outcomeOf(stuck), "done 1");
-
-  // The volume of the second replica is on a node that does not exist.
-  const surplus = start("reboot", web("bz", { kind: "localVolume" }));
-  await surplus.run(10);
-  deepStrictEqual([surplus.isDone, ...surplus.stops], [true]);
 });
 
 Deno.test("a change of the network keeps the last replica from a failure that shows late", async () => {

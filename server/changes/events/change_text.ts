@@ -153,13 +153,17 @@ function describeRolloutControls(
   before: readonly RolloutControl[] = [],
   after: readonly RolloutControl[] = [],
 ): string | undefined {
-  for (const { rollout, pause, now } of after) {
+  for (const { rollout, pause, now, acceptedWorkloads } of after) {
     const earlier = before.find((each) => each.rollout === rollout);
     if (pause && !earlier?.pause) {
       return `paused rollout ${rollout}${pause.reason && `: ${pause.reason}`}`;
     }
     if (now && !earlier?.now) return `started rollout ${rollout} outside the maintenance windows`;
     if (!pause && earlier?.pause) return `resumed rollout ${rollout}`;
+    const added = acceptedWorkloads.filter((name) => !earlier?.acceptedWorkloads.includes(name));
+    if (added.length > 0) {
+      return `accepted the downtime of ${added.join(", ")} in rollout ${rollout}`;
+    }
   }
   return undefined;
 }

@@ -39,7 +39,8 @@ import { MachineDisruption } from "../../../resources/maintenance/disruption.ts"
 import { readCordon } from "../../../controllers/rollout/disruption/machine_node.ts";
 import type { ClearedMachine } from "./destructive_calls.ts";
 import { describeSoleEndpoint } from "../../view/preview/sole_endpoint.ts";
-import { predictPinned } from "./pinned_workloads.ts";
+import { describeWorkloads, type WorkloadEffects } from "./drain_plan.ts";
+import { parseAcceptedWorkloads } from "../../../resources/cluster/workload_names.ts";
 import { commandOfButton } from "../../../resources/machine/operation_buttons.ts";
 
 type Urgency = Pick<PowerRequest, "now" | "force">;
@@ -49,8 +50,9 @@ type Send = (machine: ClearedMachine) => Promise<void>;
 export async function reboot(
   operation: Operation,
   request: PowerRequest,
-): Promise<{ effects: string[]; isQueued: boolean }> {
+): Promise<{ effects: string[]; isQueued: boolean; workloadsAtStake?: string[] }> {
   const { state, id, cluster } = operation;
+  const acceptedWorkloads = parseAcceptedWorkloads(request.acceptDowntime);
   const { now, force, rolling } = request;
   const policy = policyOf(operation);
   const powerCycle = isPowerCycle(request, policy);
@@ -65,13 +67,19 @@ export async function reboot(
     await putRequest(operation, DisruptionPurpose.REBOOT, {
       now,
       powerCycle,
+      acceptedWorkloads,
       ...rolling && { overridesLock: false },
     });
     const effect = `it ${policy.drainMode === "none" ? "" : "is drained and "}${verb}, once the ` +
       "disruption budget and the health checks allow it";
-    const pinned = operation.dryRun ? await predictPinned(operation) : [];
+    const workloads = await describeWorkloads(
+      rolling ? [] : [operation],
+      "reboot",
+      acceptedWorkloads,
+    );
     const held = describeHold(operation, { now, overridesLock: !rolling });
-    return { effects: [effect, ...held, ...ofEtcd, ...ofEndpoint, ...pinned], isQueued: true };
+    const effects = [effect, ...held, ...ofEtcd, ...ofEndpoint, ...workloads.effects];
+    return { ...workloads, effects, isQueued: true };
   }
   const ofEtcd = await takeDown(operation, "reboot", request, send);
   const isDrained = peekResource(state, MachineDisruption, id)?.spec.isDrained;
@@ -84,16 +92,19 @@ export async function reboot(
 export async function rebootInTurn(
   operations: readonly Operation[],
   request: PowerRequest,
-): Promise<void> {
+): Promise<WorkloadEffects> {
+  const acceptedWorkloads = parseAcceptedWorkloads(request.acceptDowntime);
   const store = (operation: Operation): Promise<void> =>
     putRequest(operation, DisruptionPurpose.REBOOT, {
       now: request.now,
       powerCycle: isPowerCycle(request, policyOf(operation)),
       overridesLock: false,
+      acceptedWorkloads,
     });
   operations.forEach(requireConnected);
   await allFinished(operations.map((operation) => store({ ...operation, dryRun: true })));
   await allFinished(operations.map(store));
+  return await describeWorkloads(operations, "reboot", acceptedWorkloads);
 }
 
 function policyOf({ state, id, cluster }: Operation): DisruptionPolicy | undefined {

@@ -41,7 +41,7 @@ import { describeDisk } from "../../../resources/machine/disks.ts";
 
 type RequestFields = Pick<
   MessageInitShape<typeof DisruptionRequest.schema>,
-  "powerCycle" | "now" | "dataDisks" | "overridesLock" | "outOfService"
+  "powerCycle" | "now" | "dataDisks" | "overridesLock" | "outOfService" | "acceptedWorkloads"
 >;
 
 /** The machine's request that has not been deleted. */
@@ -221,9 +221,13 @@ export async function uncordon(operation: Operation): Promise<string[]> {
 }
 
 /** Requests a drain that lasts until the node is uncordoned. */
-export async function drain(operation: Operation, now: boolean): Promise<string[]> {
+export async function drain(
+  operation: Operation,
+  now: boolean,
+  acceptedWorkloads: string[] = [],
+): Promise<string[]> {
   const effect = await checkDrain(operation, now, "Drain");
-  await putRequest(operation, Purpose.DRAIN, { now });
+  await putRequest(operation, Purpose.DRAIN, { now, acceptedWorkloads });
   return [effect, `it uses the budget until ${advised(operation, "Uncordon")}`];
 }
 

@@ -26,6 +26,7 @@ import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 import type { Expansion } from "./expansion.ts";
 import { isUnended, listRollouts, type NamedRollout, type VerbContext } from "./rollout_target.ts";
+import { ClusterDrainStatus } from "../../../resources/maintenance/disruption.ts";
 
 /** A line of a plan. */
 export type Note = NonNullable<Expansion["notes"]>[number];
@@ -60,7 +61,7 @@ export function editMaintenance(
   return [changeMessageOf({ verb: stored ? "update" : "create", resource })];
 }
 
-/** Changes the decisions on some rollouts, and drops those on ended rollouts. */
+/** Changes the decisions on some rollouts, and drops those on ended rollouts and drains. */
 export function editControls(
   context: VerbContext,
   cluster: string,
@@ -68,13 +69,20 @@ export function editControls(
   fields: Partial<RolloutControl>,
 ): RolloutControl[] {
   const controls = peekControls(context.state, cluster);
-  return listRollouts(context.state, cluster).filter(isUnended).flatMap(({ stored: { id } }) => {
-    const stored = controls.find(({ rollout }) => rollout === id);
-    if (!chosen.some((each) => each.stored.id === id)) return stored ?? [];
-    const next = { ...stored ?? create(RolloutControlSchema, { rollout: id }), ...fields };
-    const isDecided = next.pause !== undefined || next.now;
-    return stored || isDecided ? next : [];
-  });
+  const { drains = [] } = peekResource(context.state, ClusterDrainStatus, cluster)?.spec ?? {};
+  const ofDrains = controls.filter(({ rollout }) =>
+    drains.some(({ keys }) => keys.includes(rollout))
+  );
+  const ofRollouts = listRollouts(context.state, cluster).filter(isUnended).flatMap(
+    ({ stored: { id } }) => {
+      const stored = controls.find(({ rollout }) => rollout === id);
+      if (!chosen.some((each) => each.stored.id === id)) return stored ?? [];
+      const next = { ...stored ?? create(RolloutControlSchema, { rollout: id }), ...fields };
+      const isDecided = next.pause !== undefined || next.now;
+      return stored || isDecided ? next : [];
+    },
+  );
+  return [...ofRollouts, ...ofDrains];
 }
 
 /** No change if these decisions are stored already. */

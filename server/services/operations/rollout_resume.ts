@@ -47,6 +47,7 @@ import {
 import { expandUpgrade } from "./upgrade.ts";
 import { ClusterDrainStatus } from "../../../resources/maintenance/disruption.ts";
 import { keyOfChange } from "../../../resources/rollout/machine_rollouts.ts";
+import { expandAcceptance } from "./rollout_accept.ts";
 
 /** Lifts the hold of the target itself. A failed change is tried again only if the target names it. */
 export function expandResume(context: VerbContext, target: Target): Expansion {
@@ -54,6 +55,7 @@ export function expandResume(context: VerbContext, target: Target): Expansion {
   if (target.kind === "risk") {
     throw refuse(context, `it is a risk; run "${ctl("rollout", "approve", target.id)}"`);
   }
+  if (context.request.acceptDowntime.length > 0) return expandAcceptance(context, target);
   if (context.request.now) return startNow(context, target);
   if (target.kind === "machine") {
     requireStaying(context, target);

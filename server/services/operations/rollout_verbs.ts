@@ -28,6 +28,9 @@ function findProblem({ request, nowMs }: VerbContext): string | undefined {
   }
   if (all && verb !== "pause" && verb !== "resume") return "only pause and resume have --all";
   if (now && (verb !== "resume" || all)) return "--now is for resuming one rollout";
+  if (request.acceptDowntime.length > 0 && (verb !== "resume" || all || now || selector !== "")) {
+    return "--accept-downtime is for resuming one rollout, without --now";
+  }
   if (verb !== "pause" && (until || except.length > 0)) {
     return "only a pause has an end or exceptions";
   }

@@ -43,6 +43,8 @@ import { readmitAs } from "./readmit_as.ts";
 import { describeErasedStorage } from "./erased_storage.ts";
 import { readopt } from "./readopt.ts";
 import { createStabilityCheck } from "../../../controllers/rollout/gate/preflight.ts";
+import { describeWorkloads } from "./drain_plan.ts";
+import { parseAcceptedWorkloads } from "../../../resources/cluster/workload_names.ts";
 
 interface Request {
   readonly machine: string;
@@ -108,6 +110,15 @@ export function createOperationService(parts: OperationParts): Service {
       verb,
       (operation, request) => withClusterMutex(operation, () => work(operation, request)),
     );
+  const queueDrain =
+    <R extends Request>(verb: string, work: Work<R>, accepted?: readonly string[]) =>
+    async (request: R, call: CallContext) => {
+      const machine = readId("machine", request.machine);
+      const operation = begin(parts, call, verb, { ...request, machine });
+      const effects = await withClusterMutex(operation, () => work(operation, request));
+      const workloads = await describeWorkloads([operation], "departure", accepted);
+      return { ...workloads, effects: [...effects, ...workloads.effects], isQueued: true };
+    };
   const erase =
     <R extends Request & { readonly fingerprint: string }>(verb: string, work: Work<R>) =>
     (request: R, call: CallContext) =>
@@ -134,20 +145,20 @@ export function createOperationService(parts: OperationParts): Service {
         );
       }
       const operations = [machine, ...furtherMachines].map(operationOf);
-      await rebootInTurn([...new Map(operations.map((each) => [each.id, each])).values()], request);
-      return { isQueued: true };
+      const distinct = [...new Map(operations.map((each) => [each.id, each])).values()];
+      return { ...await rebootInTurn(distinct, request), isQueued: true };
     },
     cancelReboot: write("cancel the reboot of", cancelReboot),
     cordon: serve("cordon", cordon),
     uncordon: serve("uncordon", uncordon),
-    drain: async (request, call) => ({
-      ...await write("drain", (operation) => drain(operation, request.now))(request, call),
-      isQueued: true,
-    }),
-    takeOutOfService: async (request, call) => ({
-      ...await write("take out", takeOutOfService)(request, call),
-      isQueued: true,
-    }),
+    drain: (request, call) => {
+      const accepted = parseAcceptedWorkloads(request.acceptDowntime);
+      return queueDrain("drain", (each) => drain(each, request.now, accepted), accepted)(
+        request,
+        call,
+      );
+    },
+    takeOutOfService: queueDrain("take out", takeOutOfService),
     returnToService: async (request, call) => ({
       ...await write("return", returnToService)(request, call),
       isQueued: true,
@@ -213,7 +224,8 @@ async function removeMember(
   work: () => Promise<string[]>,
 ): Promise<string[]> {
   const erased = await describeErasedStorage(operation);
-  return [...await withClusterMutex(operation, work), ...erased];
+  const effects = await withClusterMutex(operation, work);
+  return [...effects, ...erased, ...(await describeWorkloads([operation], "departure")).effects];
 }
 
 /** MachinePowerOff and MachinePowerOn of the Omni API, which has no force option. */

@@ -38,7 +38,13 @@ import type { FilteredView } from "../filtered_view.ts";
 import { listDrained } from "../../../resources/maintenance/drains.ts";
 import { isConnected, machineFinder, type Row } from "../fleet/row.ts";
 import type { Explanation } from "./explanation.ts";
-import { findingOf, findingOfDns, findingOfQuorum, findingOfRestore } from "./findings.ts";
+import {
+  findingOf,
+  findingOfDns,
+  findingOfDownWorkloads,
+  findingOfQuorum,
+  findingOfRestore,
+} from "./findings.ts";
 import { incidentOf } from "./incident.ts";
 import { causesOf } from "./problems.ts";
 import { describeResource } from "./render.ts";
@@ -146,6 +152,7 @@ export class Explainer {
       ...this.#ofCluster(ref.id, findingOfLostCluster),
       ...this.#ofCluster(ref.id, findingOfRestore),
       ...this.#ofCluster(ref.id, findingOfDns),
+      ...this.#ofCluster(ref.id, findingOfDownWorkloads),
       ...this.#refusedMembers(ref.id),
       ...drained,
     ];

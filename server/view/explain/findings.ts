@@ -31,6 +31,7 @@ import {
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import {
   ClusterDisruptions,
+  ClusterDrainStatus,
   DisruptionRequest,
 } from "../../../resources/maintenance/disruption.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
@@ -47,6 +48,7 @@ import {
   describeOutOfService,
   outOfServiceOf,
 } from "../../../resources/maintenance/out_of_service.ts";
+import { REPLICA_START_MS } from "../../../controllers/safety/timers.ts";
 
 /** What the finding of a wait depends on. */
 export interface FindingReader extends StateView {
@@ -116,7 +118,10 @@ export function findingOfWait(
     const isOverdue = machine.cause.code === MachineReason.MachineUnhealthy.code &&
       machine.cause.message === wait.reason;
     const isDiagnosed = machine.isDiagnosed && code === MachineReason.MachineNotReady.code;
-    if (followsFromAway || isOverdue || isDiagnosed) {
+    // The wait of a rebooted machine outlasts its reconnection for a moment.
+    const isOutdated = code === MachineReason.MachineDisconnected.code && isConnected(machine) &&
+      machine.state === MachineState.CHANGING;
+    if (followsFromAway || isOverdue || isDiagnosed || isOutdated) {
       finding = findingOf(findMachine, itemId, machine.cause);
     }
   }
@@ -192,4 +197,21 @@ export function findingOfDns(reader: FindingReader, cluster: string): Finding | 
   if (!outage || !peekResource(reader, ClusterStatus, cluster)?.spec.ready) return undefined;
   const reason = ClusterReason.CoreDNSNotReady(outage);
   return { ...findingOf(reader.findMachine, cluster, reason), cluster };
+}
+
+/** The finding for the workloads that a drain has left without a ready replica. */
+export function findingOfDownWorkloads(
+  reader: FindingReader,
+  cluster: string,
+): Finding | undefined {
+  const { downWorkloads = [] } = peekResource(reader, ClusterDrainStatus, cluster)?.spec ?? {};
+  const down = downWorkloads.filter(({ sinceMs }) =>
+    sinceMs > 0 && reader.nowMs - sinceMs >= REPLICA_START_MS
+  );
+  if (down.length === 0) return undefined;
+  const reason = DisruptionReason.WorkloadDown(
+    down.map(({ name, message }) => `${name}: ${message}`),
+  );
+  const sinceMs = Math.min(...down.map(({ sinceMs }) => sinceMs));
+  return { ...findingOf(reader.findMachine, cluster, reason), cluster, sinceMs };
 }

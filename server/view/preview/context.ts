@@ -88,6 +88,8 @@ export interface Effect {
   readonly weight?: Weight;
   readonly machines?: readonly string[];
   readonly duration?: SetDuration;
+  /** The workloads that hold a drain unless their downtime is accepted. */
+  readonly atStake?: readonly string[];
   /** Set if the machines, all of one set, are taken down: why, and how many of them at once. */
   readonly disruption?: {
     readonly purpose: DisruptionPurpose;

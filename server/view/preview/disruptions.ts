@@ -22,6 +22,7 @@ import { counted, type Effect, type PreviewContext, readerOf } from "./context.t
 import { warnOfPodBudgets } from "./pod_budgets.ts";
 import { warnOfUsedBudget } from "./used_budget.ts";
 import { describeOtherSoftware } from "./survey.ts";
+import type { ListCalls } from "../../../adapters/kubernetes/collections.ts";
 
 type Disruption = NonNullable<Effect["disruption"]>;
 
@@ -99,8 +100,11 @@ function describeTotal(state: StateView, cluster: string, effects: readonly Effe
   }];
 }
 
-async function findPodBudgets(
-  { kubernetes, before, after }: PreviewContext,
+/** Warns of the PodDisruptionBudgets that block a drain of a cluster. */
+export async function findPodBudgets(
+  { kubernetes, before, after }: Readonly<Record<"before" | "after", StateView>> & {
+    readonly kubernetes?: ListCalls | undefined;
+  },
   cluster: string,
 ): Promise<Words[]> {
   const [only, second] = listResources(after, MachineSetNode, { [LABEL_CLUSTER]: cluster });

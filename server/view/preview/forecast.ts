@@ -143,6 +143,7 @@ export async function forecast(
       actions.length === predicted.length,
     risks,
     installDisks: installs.disks,
+    workloadsAtStake: [...new Set(actions.flatMap(({ atStake = [] }) => atStake))],
     problems: [refusedRisks, refusedByChecks, refusedConfigs].flat()
       .map((problem) => ({ ...problem, code: Code.InvalidArgument })),
     effects: answered.slice(0, MAX_EFFECTS).map(({ members, diff, reboot, details }) => ({

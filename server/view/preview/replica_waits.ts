@@ -2,8 +2,12 @@
 
 /** Estimates how long the drains of a rollout wait for replicas. @module */
 
-import { isExempt, takeBaseline } from "../../../controllers/rollout/drain/baseline.ts";
-import type { DrainRequest, Workload } from "../../../controllers/rollout/drain/facts.ts";
+import { isAmong, takeBaseline } from "../../../controllers/rollout/drain/baseline.ts";
+import {
+  type DrainRequest,
+  isInPlace,
+  type Workload,
+} from "../../../controllers/rollout/drain/facts.ts";
 import type { ClusterPods, Replica } from "../../../controllers/rollout/drain/replicas.ts";
 import { isMovable } from "../../../controllers/rollout/drain/rule.ts";
 import { STAYS_READY_MS } from "../../../controllers/safety/timers.ts";
@@ -30,7 +34,7 @@ export function estimateReplicaWaitMs(
   atOnce: number,
 ): number {
   if (cluster.nodes.length < 2) return 0;
-  const names = cluster.replicas.keys().filter((name) => !isExempt(name, drains.exempt));
+  const names = cluster.replicas.keys().filter((name) => !isAmong(name, drains.exempt));
   const workloads = takeBaseline(cluster, names).map((record): Workload => ({
     record,
     pods: (cluster.replicas.get(record.name) ?? []).filter(({ node, isReady }) =>
@@ -47,7 +51,7 @@ export function estimateReplicaWaitMs(
   // Each node waits for its slowest replacement.
   const allNodesMs = Map.groupBy(moving, ({ node }) => node).values()
     .reduce((sum, pods) => sum + Math.max(...pods.map(({ ms }) => ms)), 0);
-  if (drains.kind === "reboot") return allNodesMs / Math.min(atOnce, drains.nodes.size);
+  if (!isInPlace(drains)) return allNodesMs / Math.min(atOnce, drains.nodes.size);
   // The replicas leave the canary, and one of each workload goes back.
   const moves = drains.kind === "canary" ? Math.min(2, drains.nodes.size) : 0;
   // The last replica of a workload waits until a probe on a changed node would have failed.

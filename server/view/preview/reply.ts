@@ -32,6 +32,7 @@ export const NO_FORECAST: Forecast = {
   actions: [],
   risks: [],
   installDisks: {},
+  workloadsAtStake: [],
 };
 
 /** Describes the error of the change with the given index. */

@@ -85,7 +85,13 @@ import {
 } from "./membership.ts";
 import { type Advisor, forNamed, type Situation } from "./situation.ts";
 import { failsAfterRollback } from "./suspect_changes.ts";
-import { exemptFailing, undoBreaking } from "./workloads.ts";
+import {
+  acceptDowntime,
+  deleteFailingPods,
+  exemptFailing,
+  retryReplicas,
+  undoBreaking,
+} from "./workloads.ts";
 import {
   type DeclaredRemedy,
   FIX_HEALTH_CHECK,
@@ -243,6 +249,9 @@ export function createAdvisors(
     unblockDrain: forNamed(unblockDrain),
     rebootAnyway: forNamed(rebootAnyway),
     skipFailedHooks,
+    deleteFailingPods,
+    retryReplicas,
+    acceptDowntime,
     exemptFailing,
   };
 }

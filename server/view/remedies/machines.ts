@@ -44,6 +44,7 @@ import { adviseDiagnosed } from "./diagnosed.ts";
 import { fixFailedChecks } from "./failed_checks.ts";
 import { restoreOnlyControlPlane } from "./control_planes.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import { MachineReason } from "../../../resources/reasons/machine.ts";
 
 /** A Node stays ready for about a minute after its machine has died. */
 const NODE_GRACE_MS = 2 * 60_000;
@@ -58,7 +59,9 @@ export async function repairMachines(situation: Situation): Promise<Remedy[]> {
   const { remedies, notRebooted, notReplaced } = adviseDiagnosed(down);
   const without = (some: readonly Row[]): Row[] =>
     down.machines.filter((machine) => some.every(({ id }) => id !== machine.id));
-  const lost = without(notReplaced).filter(({ flags }) => !(flags & MachineFlag.OUT_OF_SERVICE));
+  const lost = without(notReplaced).filter(({ flags, cause }) =>
+    !(flags & MachineFlag.OUT_OF_SERVICE) && cause?.code !== MachineReason.MachineRebooting.code
+  );
   return [
     ...powerOn(down),
     ...fixFailedChecks({

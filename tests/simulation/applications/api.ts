@@ -43,10 +43,10 @@ export function withApplications(
       target,
       node,
     ) => [...await plain.listLeavingPods(target, node), ...podsOn(node).filter(isEvictedByDrain)],
-    async evict(target, evicted) {
+    async evict(target, evicted, options) {
       const result = await plain.evict(target, evicted);
       const pod = workloads.pods.find(({ uid }) => uid === evicted.uid);
-      return pod === undefined ? result : workloads.evict(pod);
+      return pod === undefined ? result : workloads.evict(pod, options?.ignoresBudgets);
     },
     async readNodeEvidence(target, query, options) {
       const evidence = await plain.readNodeEvidence(target, query, options);

@@ -17,6 +17,7 @@ import { CLUSTER } from "../world/world.ts";
 import { taintCalls, withApplications } from "./api.ts";
 import { Workloads } from "./workloads.ts";
 import { KubernetesSession } from "../../../resources/kubernetes/session.ts";
+import type { Tree } from "../../../adapters/kubernetes/objects.ts";
 
 const WORKER_LABELS = { pool: "edge" };
 
@@ -35,6 +36,7 @@ export interface SimulatedApplications {
 export async function addWorkloads(
   site: RolloutSite,
   names: readonly ApplicationName[],
+  others: readonly Tree[] = [],
 ): Promise<Workloads> {
   const { world, wrapPorts } = site;
   const environment = {
@@ -42,7 +44,7 @@ export async function addWorkloads(
     pinnedNodes: site.workers.map(({ nodeName }) => nodeName),
     nodeSelector: WORKER_LABELS,
   };
-  const workloads = new Workloads(world, applicationObjects(environment, names));
+  const workloads = new Workloads(world, [...applicationObjects(environment, names), ...others]);
   workloads.labelsOf = () => WORKER_LABELS;
   site.wrapPorts = (plain) => {
     const ports = wrapPorts(plain);

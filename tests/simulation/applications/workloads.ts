@@ -26,6 +26,10 @@ export class Workloads {
   hasConfigMap = true;
   /** Decides whether the database of an application refuses a node. */
   isRefused: (app: string, machine: Machine) => boolean = () => false;
+  /** The names of the pods that no node takes, as after the loss of their volume. */
+  readonly unschedulable = new Set<string>();
+  /** The pods that run, and fail their readiness probe. */
+  readonly failing = new Set<Pod>();
   /** The labels of a Node, besides its host name. */
   labelsOf: (machine: Machine) => Readonly<Record<string, string>> = () => ({});
   /** The taints that a client has written, by Node. */
@@ -68,16 +72,19 @@ export class Workloads {
       const wasReady = pod.isReady;
       pod.advance(nowMs, hasApi, {
         hasConfigMap: this.hasConfigMap,
-        reachesDatabase: pod.machine !== undefined && !this.isRefused(pod.app, pod.machine),
+        reachesDatabase: pod.machine !== undefined && !this.isRefused(pod.app, pod.machine) &&
+          !this.failing.has(pod),
         isLeader: pod === this.#leader,
       });
       if (wasReady !== pod.isReady) this.#note(pod, wasReady ? "is not ready" : "is ready");
     }
   }
 
-  evict(pod: Pod): Eviction {
+  evict(pod: Pod, ignoresBudgets = false): Eviction {
     const budget = this.list("poddisruptionbudgets").find((each) => selectedApp(each) === pod.app);
-    if (pod.isEndpoint && valueAt(budget, "status", "disruptionsAllowed") === 0) {
+    if (
+      !ignoresBudgets && pod.isEndpoint && valueAt(budget, "status", "disruptionsAllowed") === 0
+    ) {
       return { kind: "blocked", budget: pod.app, reason: "", retryAfterMs: 5_000 };
     }
     if (pod.endsMs === undefined) this.#note(pod, "is evicted");
@@ -95,6 +102,7 @@ export class Workloads {
         metadata: { ...asTree(object.metadata), name },
       }));
     if (plural === "replicasets") return replicaSets;
+    if (plural === "configmaps" && !this.hasConfigMap) return [];
     return this.#objects.filter(({ kind }) => `${kind}s`.toLowerCase() === plural).map((each) =>
       this.#withStatus(each)
     );
@@ -140,7 +148,7 @@ export class Workloads {
       else this.#fillReplicas(owner, replicasOf(object));
     }
     for (const pod of this.pods.filter(({ machine }) => machine === undefined)) {
-      pod.machine = this.#chooseMachine(pod, nodes);
+      if (!this.unschedulable.has(pod.name)) pod.machine = this.#chooseMachine(pod, nodes);
       if (pod.machine !== undefined) this.#note(pod, "is scheduled");
     }
   }
@@ -168,13 +176,15 @@ export class Workloads {
     }
   }
 
-  /** A StatefulSet reuses the name of a pod, so it waits for the end of that pod. */
+  /** A StatefulSet reuses the name of a pod, so it waits for the end of that pod, and for the earlier ones. */
   #fillReplicas(owner: Owner, replicas: number): void {
     const own = this.pods.filter((pod) => pod.owner === owner);
     const living = own.filter(({ endsMs }) => endsMs === undefined);
     for (let at = 0; at < replicas; at++) {
       if (owner.kind === "StatefulSet") {
-        if (!own.some(({ name }) => name === `${owner.name}-${at}`)) this.#create(owner, at);
+        const member = own.find(({ name }) => name === `${owner.name}-${at}`) ??
+          this.#create(owner, at);
+        if (!member.isEndpoint) return;
       } else if (at >= living.length) this.#create(owner, ++this.#created);
     }
   }

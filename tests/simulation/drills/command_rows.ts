@@ -235,6 +235,7 @@ export const COMMAND_ROWS: readonly Row[] = [{
 export const FOLLOWED_ELSEWHERE: ReadonlyMap<RegExp, string> = new Map([
   [/^rollout undo \w+\/\w+$/, "simulation/drills/changes_test.ts"],
   [/^rollout resume (--all|fleet\/\S+|\S+ --now)$/, "simulation/drills/changes_test.ts"],
+  [/^rollout resume \S+ --accept-downtime /, "simulation/rollouts/neglected_cluster_test.ts"],
   [/^rollout approve \w+$/, "simulation/drills/outside_changes_test.ts"],
   [/^rollout approve fleet\//, "simulation/gitops/sources_test.ts"],
   [/^cluster (recover|defragment) /, "simulation/drills/etcd_test.ts"],

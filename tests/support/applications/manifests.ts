@@ -9,6 +9,7 @@
 
 import type { Tree } from "../../../adapters/kubernetes/objects.ts";
 import { CLIENT, perl, SERVER } from "./programs.ts";
+import { STANDBYS_ANNOTATION } from "../../../adapters/kubernetes/listed_pod.ts";
 
 /** The namespace of all applications. */
 export const NAMESPACE = "acceptance";
@@ -39,6 +40,7 @@ export interface Environment {
 interface Shape {
   readonly name?: string;
   readonly kind?: "StatefulSet" | "DaemonSet";
+  readonly annotations?: Tree;
   readonly port?: number;
   readonly env?: Readonly<Record<string, string | number | undefined>>;
   readonly spec?: Tree;
@@ -73,7 +75,11 @@ const APPLICATIONS = {
   /** Only the leader is ever ready. */
   leader: (
     site,
-  ) => [workload(site, "leader", { ...spread("leader"), env: { ELECTION: "leader:80" } })],
+  ) => [workload(site, "leader", {
+    ...spread("leader"),
+    env: { ELECTION: "leader:80" },
+    annotations: { [STANDBYS_ANNOTATION]: "true" },
+  })],
   /** Two replicas that must share a node. */
   pair: (site) => [workload(site, "pair", {
     spec: { replicas: 2 },
@@ -181,8 +187,9 @@ export function clientObject(site: Environment, names: readonly ApplicationName[
 
 /** A workload in the applications' namespace. */
 export function workload(site: Environment, app: string, shape: Shape): Tree {
-  const { kind = "Deployment", name = app, spec } = shape;
+  const { kind = "Deployment", name = app, spec, annotations } = shape;
   return object("apps/v1", kind, name, {
+    metadata: { name, namespace: NAMESPACE, ...annotations && { annotations } },
     spec: {
       selector: { matchLabels: { app, name } },
       template: template(site, app, shape),

@@ -20,6 +20,7 @@ export function rebooting(
   set: string,
   rows: readonly MachineRow[],
   powerCycle: boolean,
+  acceptsDowntime = false,
 ): Proposal {
   return {
     title: `Reboot ${set || id}`,
@@ -29,19 +30,32 @@ export function rebooting(
         rows,
         (row) => row.isLocked ? "locked" : "free",
       );
-      const [machine, ...furtherMachines] = free.map((row) => row.id);
+      const furtherMachines = free.map((row) => row.id);
+      const [machine] = furtherMachines;
       if (machine === undefined) return { steps: [], problems: ["There is no unlocked machine"] };
       const plan = await planCalls(api, "Reboot", free, { rolling: true, powerCycle });
       // As with the command, nothing is requested unless every machine can be rebooted.
       if (plan.skipped?.length) return { steps: [], problems: plan.skipped };
+      const operations = api.client(MachineOperationService);
+      const whole = { machine, furtherMachines, rolling: true, powerCycle, namesButtons: true };
+      let workloads = await operations.reboot({ ...whole, dryRun: true });
+      const acceptDowntime = acceptsDowntime ? workloads.workloadsAtStake : [];
+      const request = { ...whole, acceptDowntime };
       const flags = [...set ? ["--set", set] : [], ...powerCycle ? ["--power-cycle"] : []];
-      const request = { machine, furtherMachines, rolling: true, powerCycle, namesButtons: true };
+      if (acceptDowntime.length > 0) {
+        workloads = await operations.reboot({ ...request, dryRun: true });
+        flags.push("--accept-downtime", acceptDowntime.join(","));
+      }
+      const sentences = workloads.effects.map((each) =>
+        `${each.charAt(0).toUpperCase()}${each.slice(1)}.`
+      );
       const text = `Reboot ${formatList(free.map(({ name }) => name), MAX_NAMES)}`;
       return {
         ...plan,
-        steps: [
-          call(text, async () => void await api.client(MachineOperationService).reboot(request)),
-        ],
+        steps: [call(text, async () => void await operations.reboot(request))],
+        notes: [...plan.notes ?? [], ...sentences],
+        // Pods come and go, but the user must have seen each workload that is accepted.
+        basis: [...plan.notes ?? [], ...acceptDowntime],
         skipped: locked.map(({ name }) => `${name}: it is locked`),
         command: ctl("cluster", "reboot", id, ...flags),
         follow: [refOf(Cluster, id)],

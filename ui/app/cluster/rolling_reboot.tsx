@@ -14,6 +14,7 @@ function RebootDialog({ id, onClose }: { id: string; onClose(): void }) {
   const members = useMembers(id).value;
   const [set, setSet] = useState("");
   const [powerCycle, setPowerCycle] = useState(false);
+  const [acceptsDowntime, setAcceptsDowntime] = useState(false);
   const rows = members?.filter((row) => set === "" || row.set === set) ?? [];
   const sets = new Set(members?.map((row) => row.set));
   return (
@@ -22,7 +23,7 @@ function RebootDialog({ id, onClose }: { id: string; onClose(): void }) {
       onClose={onClose}
       needs={clusterOperatorRole(id)}
       disabled={members === undefined && "The machines are loading"}
-      proposal={() => rebooting(id, set, rows, powerCycle)}
+      proposal={() => rebooting(id, set, rows, powerCycle, acceptsDowntime)}
     >
       <p className="muted">
         The server drains and reboots the machines within the disruption budget, and waits until
@@ -39,6 +40,12 @@ function RebootDialog({ id, onClose }: { id: string; onClose(): void }) {
         value={powerCycle}
         onChange={setPowerCycle}
         hint="Reboots through the firmware instead of kexec."
+      />
+      <Checkbox
+        label="Accept downtime"
+        value={acceptsDowntime}
+        onChange={setAcceptsDowntime}
+        hint="Lets the workloads that would stop this reboot go down. The preview lists them."
       />
     </FormDialog>
   );

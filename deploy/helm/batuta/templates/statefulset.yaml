@@ -16,6 +16,10 @@ kind: StatefulSet
 metadata:
   name: {{ include "batuta.name" . }}
   labels: {{- include "batuta.labels" . | nindent 4 }}
+  {{- if $hasStandbys }}
+  annotations:
+    batuta.altlinux.org/standbys: "true"
+  {{- end }}
 spec:
   serviceName: {{ include "batuta.name" . }}
   replicas: {{ .Values.replicas }}
