@@ -17,6 +17,7 @@ import { storedNamesOf } from "../images/stored_names.ts";
 import { digestOf, podImagesOf } from "../images/workload_images.ts";
 import { faultOfImage } from "../kubernetes/components.ts";
 import { findImage } from "../node/images.ts";
+import { listStoredImages } from "../node/stored_images.ts";
 
 /** The deprecated calls, which always use the CRI's containerd. */
 export function imageHandlers(boot: Boot): Partial<Handlers<typeof MachineService>> {
@@ -73,9 +74,12 @@ async function* list(
   namespace: ContainerdNamespace,
 ): AsyncGenerator<{ name: string; digest: string; size: bigint }> {
   const { site } = boot.core.world;
-  for (const name of namespace === ContainerdNamespace.NS_CRI ? podImagesOf(boot) : boot.images) {
+  const names = namespace === ContainerdNamespace.NS_CRI
+    ? new Set([...podImagesOf(boot), ...await listStoredImages(boot)])
+    : boot.images;
+  for (const name of names) {
     const digest = (site && findImage(site.images, name)?.digest) ?? digestOf(name);
-    yield await Promise.resolve({ name, digest, size: 1_000_000n });
+    yield { name, digest, size: 1_000_000n };
   }
 }
 

@@ -93,7 +93,7 @@ export function findImage(images: Images, reference: string): Descriptor | undef
   return images.get(IDLE.test(name) ? "pause" : name);
 }
 
-/** Answers a pull. Any other path is a web page. */
+/** Answers a pull. Any other path is a web page. The mirror `without-NAME.example.org` lacks one image. */
 export async function answerPull(
   directory: string,
   images: Images,
@@ -102,6 +102,9 @@ export async function answerPull(
   const [, repository, kind, reference = ""] = /^\/v2\/(.+)\/(manifests|blobs)\/([\w:][\w.:-]*)$/
     .exec(new URL(request.url).pathname) ?? [];
   if (repository === undefined) return new Response("ok\n");
+  if (request.headers.get("host") === `without-${repository.replace(/.*\//, "")}.example.org`) {
+    return new Response(null, { status: 404 });
+  }
   const digest = reference.includes(":") ? reference : findImage(images, repository)?.digest;
   const file = `${directory}/${digest}`;
   const stat = await Deno.stat(file).catch(() => undefined);

@@ -28,6 +28,7 @@ import { networkItems } from "./network.ts";
 import { syncNode } from "./node_object.ts";
 import { apidSocketOf, relayItems, upstreamsOf } from "./relays.ts";
 import { localEndpoint, nodeIpOf } from "./settings.ts";
+import { exposeImages } from "./stored_images.ts";
 
 const SYNC_PERIOD_MS = 1_000;
 
@@ -46,6 +47,7 @@ export async function runRealNode(
 ): Promise<void> {
   await using host = await startHost(boot, real.site);
   boot.signal.addEventListener("abort", () => void host.powerOff(), { once: true });
+  exposeImages(boot, host.namespaces);
   const applied: Applied = {};
   const kubelet = (): Promise<void> =>
     runKubelet(boot, async (spec, mustStop) => {

@@ -147,6 +147,12 @@ export const NODE_FAULTS: readonly Trial[] = [
       endpoints: [{url: "http://docker-io.regproxy.invalid"}], skipFallback: true}`,
     failure: /./,
   },
+  {
+    name: "incomplete-mirror",
+    patch: `{apiVersion: v1alpha1, kind: RegistryMirrorConfig, name: registry.k8s.io,
+      endpoints: [{url: "http://without-kube-proxy.example.org"}], skipFallback: true}`,
+    failure: /cannot pull registry\.k8s\.io\/kube-proxy/,
+  },
   // onedr0p/cluster-template#1311
   {
     name: "wrong-gateway",

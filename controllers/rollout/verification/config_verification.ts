@@ -95,9 +95,10 @@ import { stabilizationMsOf } from "../../../resources/maintenance/timings.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { findCheckedFirewall } from "./exempt_ports.ts";
 import { MachineObservationSpec_Phase as Observed } from "../../../proto/gen/batuta/observation_pb.ts";
+import type { PodListing } from "../../safety/probes/running_images.ts";
 
 /** The external dependencies of this controller. */
-export type VerificationPorts = HealthPorts & ProbePorts & { readonly clock: Clock };
+export type VerificationPorts = HealthPorts & ProbePorts & { readonly kubernetes: PodListing; readonly clock: Clock };
 
 type Member = Resource<typeof ClusterMachine>;
 
@@ -336,7 +337,7 @@ async function mayRebootForTest(
 
 /** The new probes of a change. It does not wait for pods that the node is known not to start. */
 async function list(
-  ports: ProbePorts,
+  ports: VerificationPorts,
   { kinds, baseline, changedPeers, probes: listed }: Extract<VerificationAction, { kind: "list" }>,
   { config, slotState, maintenance }: FactsOf<typeof INPUTS>,
   subject: ProbeSubject & { readonly signal: AbortSignal },

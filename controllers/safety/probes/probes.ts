@@ -19,6 +19,7 @@ import type { ProbeCalls } from "../../../talos/probes.ts";
 import { hashOf } from "./deferred.ts";
 import { innermost, messageOf, type Outcome, PASSED, PENDING, withoutApi } from "./results.ts";
 import type { ProbeNode, ProbePorts, ProbeRun } from "./subject.ts";
+import { changesRegistries, listRunningImages, type PodListing } from "./running_images.ts";
 
 /** What a probe pod has not shown after this time has failed, in ms. */
 const RUN_MS = 45_000;
@@ -34,20 +35,22 @@ const PUBLIC_REPOSITORIES = [
 const [ETCD_PORTS, KUBELET_PORT, TRUSTD_PORT] = [[2379, 2380], 10_250, 50_001];
 const SANDBOX_IMAGE = /\/pause[:@]/;
 
+type ListedRun = Pick<ProbeRun, "node" | "peers" | "cluster" | "documents" | "signal">;
+
 /** The probes of some kinds, for a machine with this desired configuration. */
 export async function listProbes(
-  { talos }: ProbePorts,
+  ports: ProbePorts & { readonly kubernetes: PodListing },
   kinds: readonly ProbeKind[],
   documents: readonly ConfigDocument[],
-  run: Pick<ProbeRun, "node" | "peers" | "documents" | "signal">,
+  run: ListedRun,
 ): Promise<Probe[]> {
   const { node, peers } = run;
   const { sideroLinkApiUrl = "", apiServerPort } = configFacts(documents);
   const joinHost = URL.parse(sideroLinkApiUrl)?.hostname ?? "";
   const isName = joinHost !== "" &&
     canonicalAddress(joinHost.replace(/^\[|\]$/g, "")) === undefined;
-  const pulls = kinds.includes("pull") ? await listPulls(talos, documents, run) : [];
-  const ports = (list: number[], isFromWorker = false) =>
+  const pulls = kinds.includes("pull") ? await listPulls(ports, documents, run) : [];
+  const connections = (list: number[], isFromWorker = false) =>
     peers.some((peer) => peer.isControlPlane !== isFromWorker)
       ? list.map((port) => ({ target: String(port), isFromWorker }))
       : [];
@@ -59,10 +62,10 @@ export async function listProbes(
     pull: pulls.map((target) => ({ target })),
     connect: node.isControlPlane
       ? [
-        ...ports([...ETCD_PORTS, apiServerPort, KUBELET_PORT]),
-        ...ports([apiServerPort, TRUSTD_PORT], true),
+        ...connections([...ETCD_PORTS, apiServerPort, KUBELET_PORT]),
+        ...connections([apiServerPort, TRUSTD_PORT], true),
       ]
-      : ports([KUBELET_PORT]),
+      : connections([KUBELET_PORT]),
   };
   return kinds.flatMap((kind) =>
     targets[kind].map((fields) => create(ProbeSchema, { kind, ...fields }))
@@ -74,10 +77,11 @@ export async function listProbes(
  * first machine tests the change for the others, which may use registries that it does not.
  */
 async function listPulls(
-  talos: ProbeCalls,
+  { talos, kubernetes }: { readonly talos: ProbeCalls; readonly kubernetes: PodListing },
   desired: readonly ConfigDocument[],
-  { node, peers, documents, signal }: Pick<ProbeRun, "node" | "peers" | "documents" | "signal">,
+  run: ListedRun,
 ): Promise<string[]> {
+  const { node, peers, documents, signal } = run;
   const isMirrored = (image: string): boolean =>
     hasMirror(desired, registryOf(image)) || hasMirror(desired, "*");
   const [own = [], ...others] = await Promise.all(
@@ -91,7 +95,10 @@ async function listPulls(
   const unused = PUBLIC_REPOSITORIES.filter((each) =>
     hasMirror(desired, registryOf(each)) && !used.map(registryOf).includes(registryOf(each))
   );
-  return [...used, ...unused];
+  const running = changesRegistries(documents, desired)
+    ? await listRunningImages(kubernetes, own, others, run)
+    : [];
+  return [...new Set([...used, ...unused, ...running.map(byDigest)])];
 }
 
 function registryOf(image: string): string {
@@ -102,13 +109,18 @@ function repositoryOf(image: string): string {
   return image.replace(/@.*/, "").replace(/:[^:/]*$/, "");
 }
 
-/** By digest, so that a pull cannot move a tag that pods use. The sandbox image is public. */
+/** A pull by digest cannot move a tag that pods use. */
+function byDigest(image: string): string {
+  return repositoryOf(image) + /@.*/.exec(image);
+}
+
+/** The sandbox image is public. */
 function onePerRegistry(images: readonly string[]): string[] {
   const sorted = images.toSorted((a, b) =>
     Number(SANDBOX_IMAGE.test(b)) - Number(SANDBOX_IMAGE.test(a))
   );
   return [...Map.groupBy(sorted, registryOf).values()]
-    .slice(0, MAX_REGISTRIES).map(([image = ""]) => repositoryOf(image) + /@.*/.exec(image));
+    .slice(0, MAX_REGISTRIES).map(([image = ""]) => byDigest(image));
 }
 
 /** A machine whose container runtime is down has no images. */
@@ -130,7 +142,8 @@ export async function runProbes(
     kind !== "connect" ? [node] : peers.filter((peer) => peer.isControlPlane !== isFromWorker)
       // Each etcd member must reach a control plane.
       .slice(0, node.isControlPlane && !isFromWorker ? undefined : 1);
-  const inPods = probes.filter(needsPod);
+  // A kubelet starts containers in their order, and a pull may be slow.
+  const inPods = probes.filter(needsPod).sort((a, b) => Number(a.kind === "pull") - Number(b.kind === "pull"));
   const sources = [...new Set(inPods.flatMap(sourcesOf))];
   const [direct, byPod] = await Promise.all([
     Promise.all(

@@ -22,20 +22,23 @@ async function pullTargets(
   config: string,
   images: string[],
   ofPeer: string[] = [],
+  running: string[] = [],
 ): Promise<string[]> {
   const ports = {
+    kubernetes: { listPods: () => Promise.resolve([{ phase: "Running", images: running }]) },
     talos: {
       listPodImages: (asked: unknown) => Promise.resolve(asked === target ? images : ofPeer),
     },
   };
   const target = { machineId: "1", address: "fdae::2", boot: "first" };
   const probes = await listProbes(
-    ports as unknown as ProbePorts,
+    ports as unknown as Parameters<typeof listProbes>[0],
     ["pull"],
     documentsOf(config) ?? [],
     {
       node: { name: "worker", target, isControlPlane: false },
       peers: [{ name: "peer", target: { ...target }, isControlPlane: true }],
+      cluster: {} as KubernetesTarget,
       documents: documentsOf(MAIN) ?? [],
       signal: new AbortController().signal,
     },
@@ -73,6 +76,23 @@ Deno.test("listProbes() tests a mirror with images that exist, because a wrong p
     KUBELET,
     `${KUBELET}:v1.34.0`,
   ]);
+});
+
+Deno.test("after a change of mirrors, listProbes() tests each image that runs, within a bound", async () => {
+  const config = `${MAIN}  registries: {mirrors: {docker.io: {endpoints: ["http://127.0.0.1:9"]}}}\n`;
+  const own = ["library/a:latest@sha256:1", "library/unused:1@sha256:2", "team/b:2@sha256:3"]
+    .map((image) => `docker.io/${image}`);
+  const [ofPeer, running] = [["a.example/c:1@sha256:4"], ["a", "team/b:2", "a.example/c@sha256:4"]];
+  const first = ["docker.io/library/a@sha256:1", KUBELET];
+  deepStrictEqual(await pullTargets(config, own, ofPeer, running), [
+    ...first,
+    "docker.io/team/b@sha256:3",
+    "a.example/c@sha256:4",
+  ]);
+  deepStrictEqual(await pullTargets(MAIN, own, ofPeer, running), first);
+  const many = Array.from({ length: 200 }, (_, at) => `docker.io/team/app${at}:1`);
+  const stored = many.map((name, at) => `${name}@sha256:${at}`);
+  strictEqual((await pullTargets(config, stored.slice(0, 100), stored.slice(100), many)).length, 33);
 });
 
 function nodeOf(name: string): ProbeNode {
