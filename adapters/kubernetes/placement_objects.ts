@@ -9,6 +9,7 @@ import {
   isProbePod,
   type KubernetesNode,
   type KubernetesPod,
+  matchesSelector,
   readNode,
   readPod,
   type Tree,
@@ -30,6 +31,13 @@ export interface PlacementNode extends KubernetesNode {
   readonly allocatable: Amounts;
 }
 
+/** A node label of which a workload requires several values. */
+export interface Topology {
+  readonly key: string;
+  /** One for each replica with an anti-affinity; the `minDomains` of a spread constraint. */
+  readonly values: "onePerReplica" | number;
+}
+
 /** A pod, as the scheduler sees it. */
 export interface PlacementPod extends KubernetesPod {
   /** `KIND NAMESPACE/NAME` of the Deployment or other controller, or else of the pod. */
@@ -48,6 +56,8 @@ export interface PlacementPod extends KubernetesPod {
   readonly hostPorts: readonly Readonly<Record<"address" | "port", string>>[];
   /** The label selectors of the pods of its namespace with which it shares no node. */
   readonly avoids: readonly Tree[];
+  /** The topology keys other than the host name whose values its replicas require. */
+  readonly topologies: readonly Topology[];
   /** It has a constraint that is not evaluated, such as pod affinity or another scheduler. */
   readonly hasUnknownConstraints: boolean;
 }
@@ -135,6 +145,7 @@ export function readPlacementPod(object: Tree): PlacementPod {
         port: `${hostPort}/${protocol ?? "TCP"}`,
       })),
     avoids: known.map(({ labelSelector }) => asTree(labelSelector)),
+    topologies: readTopologies(spec, unknown, pod.labels),
     hasUnknownConstraints: unknown.length > 0 ||
       asTrees(valueAt(podAffinity, REQUIRED)).length > 0 ||
       asTrees(spec.resourceClaims).length > 0 ||
@@ -142,6 +153,18 @@ export function readPlacementPod(object: Tree): PlacementPod {
         .some(({ whenUnsatisfiable }) => whenUnsatisfiable === "DoNotSchedule") ||
       (spec.schedulerName ?? "default-scheduler") !== "default-scheduler",
   };
+}
+
+function readTopologies(spec: Tree, antiAffinities: readonly Tree[], labels: KubernetesPod["labels"]): Topology[] {
+  const apart = antiAffinities.filter(({ labelSelector, namespaces, namespaceSelector }) =>
+    labelSelector && !namespaces && !namespaceSelector && matchesSelector(asTree(labelSelector), labels)
+  );
+  const spread = asTrees(spec.topologySpreadConstraints)
+    .filter(({ whenUnsatisfiable }) => whenUnsatisfiable === "DoNotSchedule");
+  return [
+    ...apart.map(({ topologyKey }): Topology => ({ key: asText(topologyKey), values: "onePerReplica" })),
+    ...spread.map(({ topologyKey, minDomains }) => ({ key: asText(topologyKey), values: Number(minDomains) || 1 })),
+  ].filter(({ key }) => key !== "kubernetes.io/hostname");
 }
 
 /** Reads the pod that a Deployment, a StatefulSet or a CronJob would create. */

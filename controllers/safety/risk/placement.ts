@@ -19,6 +19,7 @@ import {
   type PendingNode,
   type PendingNodeReader,
 } from "./pending_nodes.ts";
+import { findLostTopologies } from "../evidence/topology.ts";
 
 /** The pending change of one machine. */
 export type PendingPlacement = SchedulingChange & Omit<PendingNode, "addresses">;
@@ -61,13 +62,16 @@ export function findPlacementRisks(
   placement: Placement,
 ): LocatedRisk[] {
   const nodes = new Map(placement.nodes.map((node) => [node.name, node]));
-  const misfits = findMisfits(
-    placement,
-    changes.flatMap((change) => {
-      const node = nodes.get(change.node);
-      return node === undefined ? [] : predictNode(node, change);
-    }),
-  );
+  const predicted = changes.flatMap((change) => {
+    const node = nodes.get(change.node);
+    return node === undefined ? [] : predictNode(node, change);
+  });
+  const lost = findMisfits(placement, predicted);
+  const misfits = [
+    ...lost,
+    ...findLostTopologies(placement, predicted)
+      .filter(({ workload }) => !lost.some((each) => each.workload === workload)),
+  ];
   return [...Map.groupBy(changes, ({ key }) => key)].flatMap(([key, same]) => {
     const changed = new Set(same.map(({ node }) => node));
     const losses = misfits.filter(({ nodes }) => nodes.some((name) => changed.has(name)))
