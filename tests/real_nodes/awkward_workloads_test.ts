@@ -87,7 +87,7 @@ const DEGRADED_REBOOT: Step = {
     const before = await readBootIds(cluster);
     const replicas = undo.use(watchReadyReplicas(cluster));
     const plan = await cluster.ctl(["cluster", "reboot", "lab", "--yes", "--no-wait"]);
-    match(plan, /only one ready replica.*Deployment acceptance\/orphan/);
+    match(plan, /stop the drains until .*Deployment acceptance\/orphan \(cannot start again/);
     const diagnosis = await eventually("the reboot stops", async () => {
       const text = await explain(cluster);
       match(text, /acceptance\/orphan-.*CreateContainerConfigError[^]*ReplicaNotReady/);
