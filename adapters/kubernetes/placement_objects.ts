@@ -155,15 +155,26 @@ export function readPlacementPod(object: Tree): PlacementPod {
   };
 }
 
-function readTopologies(spec: Tree, antiAffinities: readonly Tree[], labels: KubernetesPod["labels"]): Topology[] {
+function readTopologies(
+  spec: Tree,
+  antiAffinities: readonly Tree[],
+  labels: KubernetesPod["labels"],
+): Topology[] {
   const apart = antiAffinities.filter(({ labelSelector, namespaces, namespaceSelector }) =>
-    labelSelector && !namespaces && !namespaceSelector && matchesSelector(asTree(labelSelector), labels)
+    labelSelector && !namespaces && !namespaceSelector &&
+    matchesSelector(asTree(labelSelector), labels)
   );
   const spread = asTrees(spec.topologySpreadConstraints)
     .filter(({ whenUnsatisfiable }) => whenUnsatisfiable === "DoNotSchedule");
   return [
-    ...apart.map(({ topologyKey }): Topology => ({ key: asText(topologyKey), values: "onePerReplica" })),
-    ...spread.map(({ topologyKey, minDomains }) => ({ key: asText(topologyKey), values: Number(minDomains) || 1 })),
+    ...apart.map(({ topologyKey }): Topology => ({
+      key: asText(topologyKey),
+      values: "onePerReplica",
+    })),
+    ...spread.map(({ topologyKey, minDomains }) => ({
+      key: asText(topologyKey),
+      values: Number(minDomains) || 1,
+    })),
   ].filter(({ key }) => key !== "kubernetes.io/hostname");
 }
 

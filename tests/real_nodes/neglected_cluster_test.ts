@@ -48,7 +48,10 @@ const ONE_DECISION: Step = {
     deepStrictEqual({ stops: [...stops], lost }, { stops: [], lost: [] });
     for (const down of [/neglected\/abandoned/, /neglected\/first-lost/]) {
       match(/is rebooted; still down: .*/.exec(output)?.[0] ?? output, down);
-      await eventually("explain names what is down", async () => match(await explain(cluster), down));
+      await eventually(
+        "explain names what is down",
+        async () => match(await explain(cluster), down),
+      );
     }
   },
 };

@@ -10,7 +10,13 @@ import type { RealCluster } from "./cluster.ts";
 export const NEGLECTED = "neglected";
 
 /** These stop a reboot of the workers unless their downtime is accepted. */
-export const AT_STAKE: readonly string[] = ["abandoned", "first-lost", "guarded", "halved", "last-lost"];
+export const AT_STAKE: readonly string[] = [
+  "abandoned",
+  "first-lost",
+  "guarded",
+  "halved",
+  "last-lost",
+];
 
 /** These have a failing replica too, and must keep a ready replica. */
 export const UNHARMED: readonly string[] = ["thirds"];
@@ -38,7 +44,11 @@ function object(apiVersion: string, kind: string, name: string, body: Tree = {})
 }
 
 function templateOf(app: string, { script = SERVE, pod, container }: Shape): Tree {
-  const readinessProbe = { httpGet: { port: 8080, path: "/ready" }, periodSeconds: 2, timeoutSeconds: 5 };
+  const readinessProbe = {
+    httpGet: { port: 8080, path: "/ready" },
+    periodSeconds: 2,
+    timeoutSeconds: 5,
+  };
   const main = { name: "main", image: "busybox", command: ["sh", "-c", script], readinessProbe };
   return {
     metadata: { labels: { app } },
@@ -47,7 +57,11 @@ function templateOf(app: string, { script = SERVE, pod, container }: Shape): Tre
 }
 
 function workload(kind: string, app: string, shape: Shape): Tree {
-  const spec = { selector: { matchLabels: { app } }, template: templateOf(app, shape), ...shape.spec };
+  const spec = {
+    selector: { matchLabels: { app } },
+    template: templateOf(app, shape),
+    ...shape.spec,
+  };
   return object("apps/v1", kind, app, { spec });
 }
 
@@ -69,10 +83,13 @@ function statefulSet(app: string, directory: string): Tree[] {
     metadata: { name: "data" },
     spec: { ...claim, resources: { requests: { storage: "1Mi" } } },
   }];
-  return [...volumes, workload("StatefulSet", app, {
-    spec: { replicas: 2, volumeClaimTemplates },
-    container: { volumeMounts: [{ name: "data", mountPath: "/data" }] },
-  })];
+  return [
+    ...volumes,
+    workload("StatefulSet", app, {
+      spec: { replicas: 2, volumeClaimTemplates },
+      container: { volumeMounts: [{ name: "data", mountPath: "/data" }] },
+    }),
+  ];
 }
 
 function listObjects(directory: string): Tree[] {
@@ -84,14 +101,19 @@ function listObjects(directory: string): Tree[] {
     workload("Deployment", "thirds", { spec: { replicas: 3 } }),
     ...["first-lost", "last-lost"].flatMap((app) => statefulSet(app, directory)),
     object("v1", "Secret", "abandoned"),
-    workload("Deployment", "abandoned", { container: { envFrom: [{ secretRef: { name: "abandoned" } }] } }),
+    workload("Deployment", "abandoned", {
+      container: { envFrom: [{ secretRef: { name: "abandoned" } }] },
+    }),
     workload("Deployment", "guarded", {}),
     object("policy/v1", "PodDisruptionBudget", "guarded", {
       spec: { minAvailable: 1, selector: { matchLabels: { app: "guarded" } } },
     }),
     workload("DaemonSet", "agent", { script: "exec sleep 1000000" }),
     object("batch/v1", "Job", "failed", {
-      spec: { backoffLimit: 0, template: templateOf("failed", { ...failing, pod: { restartPolicy: "Never" } }) },
+      spec: {
+        backoffLimit: 0,
+        template: templateOf("failed", { ...failing, pod: { restartPolicy: "Never" } }),
+      },
     }),
   ];
 }
@@ -104,7 +126,10 @@ export async function neglect({ kubectl, eventually, directory }: RealCluster): 
       const fields = "{range .items[*]}{.metadata.name}={.status.readyReplicas} {end}";
       const listed = await run("get", "deployments,statefulsets", `-o=jsonpath=${fields}`);
       const counts = listed.trim().split(" ").map((each) => each.split("="));
-      deepStrictEqual(Object.fromEntries(counts.map(([name, count]) => [name, Number(count)])), expected);
+      deepStrictEqual(
+        Object.fromEntries(counts.map(([name, count]) => [name, Number(count)])),
+        expected,
+      );
     });
   const items = listObjects(`${directory}/volume`);
   await kubectl(

@@ -98,7 +98,10 @@ import { MachineObservationSpec_Phase as Observed } from "../../../proto/gen/bat
 import type { PodListing } from "../../safety/probes/running_images.ts";
 
 /** The external dependencies of this controller. */
-export type VerificationPorts = HealthPorts & ProbePorts & { readonly kubernetes: PodListing; readonly clock: Clock };
+export type VerificationPorts = HealthPorts & ProbePorts & {
+  readonly kubernetes: PodListing;
+  readonly clock: Clock;
+};
 
 type Member = Resource<typeof ClusterMachine>;
 

@@ -17,10 +17,15 @@ import type { Misfit } from "./misfits.ts";
  *
  * @param changed The new form of some of the placement's nodes.
  */
-export function findLostTopologies({ nodes, pods }: Placement, changed: readonly PlacementNode[]): Misfit[] {
+export function findLostTopologies(
+  { nodes, pods }: Placement,
+  changed: readonly PlacementNode[],
+): Misfit[] {
   const byName = new Map(changed.map((node) => [node.name, node]));
   const after = nodes.map((node) => byName.get(node.name) ?? node);
-  const users = pods.filter(({ topologies, owners }) => topologies.length > 0 && !owners.includes("Job"));
+  const users = pods.filter(({ topologies, owners }) =>
+    topologies.length > 0 && !owners.includes("Job")
+  );
   return [...Map.groupBy(users, ({ workload }) => workload)].flatMap(([workload, own]) => {
     // During a rolling update, the pods of two revisions are not all wanted.
     const replicas = [...Map.groupBy(own, ({ revision }) => revision).values()]
@@ -43,7 +48,11 @@ export function findLostTopologies({ nodes, pods }: Placement, changed: readonly
 }
 
 /** A node without the label takes any number of pods with an anti-affinity, and none that spread. */
-function countValues(pod: PlacementPod, { key, values }: Topology, nodes: readonly PlacementNode[]): number {
+function countValues(
+  pod: PlacementPod,
+  { key, values }: Topology,
+  nodes: readonly PlacementNode[],
+): number {
   const found = new Set(nodes.map((node) => valueOn(pod, key, node)));
   found.delete(false);
   return found.delete(undefined) && values === "onePerReplica" ? Infinity : found.size;

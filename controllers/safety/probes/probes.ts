@@ -143,7 +143,9 @@ export async function runProbes(
       // Each etcd member must reach a control plane.
       .slice(0, node.isControlPlane && !isFromWorker ? undefined : 1);
   // A kubelet starts containers in their order, and a pull may be slow.
-  const inPods = probes.filter(needsPod).sort((a, b) => Number(a.kind === "pull") - Number(b.kind === "pull"));
+  const inPods = probes.filter(needsPod).sort((a, b) =>
+    Number(a.kind === "pull") - Number(b.kind === "pull")
+  );
   const sources = [...new Set(inPods.flatMap(sourcesOf))];
   const [direct, byPod] = await Promise.all([
     Promise.all(

@@ -79,7 +79,8 @@ Deno.test("listProbes() tests a mirror with images that exist, because a wrong p
 });
 
 Deno.test("after a change of mirrors, listProbes() tests each image that runs, within a bound", async () => {
-  const config = `${MAIN}  registries: {mirrors: {docker.io: {endpoints: ["http://127.0.0.1:9"]}}}\n`;
+  const config =
+    `${MAIN}  registries: {mirrors: {docker.io: {endpoints: ["http://127.0.0.1:9"]}}}\n`;
   const own = ["library/a:latest@sha256:1", "library/unused:1@sha256:2", "team/b:2@sha256:3"]
     .map((image) => `docker.io/${image}`);
   const [ofPeer, running] = [["a.example/c:1@sha256:4"], ["a", "team/b:2", "a.example/c@sha256:4"]];
@@ -92,7 +93,10 @@ Deno.test("after a change of mirrors, listProbes() tests each image that runs, w
   deepStrictEqual(await pullTargets(MAIN, own, ofPeer, running), first);
   const many = Array.from({ length: 200 }, (_, at) => `docker.io/team/app${at}:1`);
   const stored = many.map((name, at) => `${name}@sha256:${at}`);
-  strictEqual((await pullTargets(config, stored.slice(0, 100), stored.slice(100), many)).length, 33);
+  strictEqual(
+    (await pullTargets(config, stored.slice(0, 100), stored.slice(100), many)).length,
+    33,
+  );
 });
 
 function nodeOf(name: string): ProbeNode {

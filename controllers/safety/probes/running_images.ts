@@ -18,7 +18,9 @@ const MAX_OWN_IMAGES = 24;
 const MAX_OTHER_IMAGES = 8;
 
 /** Whether two configurations differ in their mirrors, or in the credentials or CAs of registries. */
-export function changesRegistries(...both: [readonly ConfigDocument[], readonly ConfigDocument[]]): boolean {
+export function changesRegistries(
+  ...both: [readonly ConfigDocument[], readonly ConfigDocument[]]
+): boolean {
   const [before, after] = both.map((documents) =>
     JSON.stringify(
       documents.flatMap(({ kind, value }) =>
@@ -55,7 +57,9 @@ export async function listRunningImages(
   );
   const isRunning = (image: string): boolean => image.split("@").some((part) => running.has(part));
   // The smallest of each peer come first.
-  const foreign = others.flatMap((images) => images.filter(isRunning).map((image, at) => ({ image, at })))
+  const foreign = others.flatMap((images) =>
+    images.filter(isRunning).map((image, at) => ({ image, at }))
+  )
     .sort((left, right) => left.at - right.at).map(({ image }) => image)
     .filter((image) => !own.includes(image));
   return [
@@ -69,6 +73,9 @@ function normalize(image: string): string {
   const [name = "", digest] = image.split("@");
   if (digest !== undefined) return digest;
   const hasRegistry = /^(?:[^/]*[.:][^/]*|localhost)\//.test(name);
-  const full = (hasRegistry ? name : `docker.io/${name}`).replace(/^docker\.io\/(?=[^/]+$)/, "$&library/");
+  const full = (hasRegistry ? name : `docker.io/${name}`).replace(
+    /^docker\.io\/(?=[^/]+$)/,
+    "$&library/",
+  );
   return /:[^/]+$/.test(full) ? full : `${full}:latest`;
 }

@@ -85,13 +85,7 @@ import {
 } from "./membership.ts";
 import { type Advisor, forNamed, type Situation } from "./situation.ts";
 import { failsAfterRollback } from "./suspect_changes.ts";
-import {
-  acceptDowntime,
-  deleteFailingPods,
-  exemptFailing,
-  retryReplicas,
-  undoBreaking,
-} from "./workloads.ts";
+import * as ofWorkloads from "./workloads.ts";
 import {
   type DeclaredRemedy,
   FIX_HEALTH_CHECK,
@@ -229,7 +223,6 @@ export function createAdvisors(
     repairRegistry,
     undoKubernetes: undoUnfinished(Kind.KUBERNETES),
     undoAny: undoUnfinished(Kind.PATCH, Kind.SETTINGS, Kind.TALOS, Kind.IMAGE, Kind.KUBERNETES),
-    undoBreaking,
     undoFinishedUpgrade,
     retryRolledBack,
     retryUpgrade,
@@ -249,9 +242,6 @@ export function createAdvisors(
     unblockDrain: forNamed(unblockDrain),
     rebootAnyway: forNamed(rebootAnyway),
     skipFailedHooks,
-    deleteFailingPods,
-    retryReplicas,
-    acceptDowntime,
-    exemptFailing,
+    ...ofWorkloads,
   };
 }
