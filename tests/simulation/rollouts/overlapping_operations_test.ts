@@ -132,3 +132,26 @@ Deno.test("a pause after the drain of an upgrade uncordons the node, which is dr
   deepStrictEqual(await fixture.nextCall("cordon"), worker.hostname);
   for (const name of ["worker-1", "worker-2"]) await untilUpgraded(fixture, name);
 });
+
+fullTest(
+  "a bad patch beside an upgrade has its own reboot, so only the patch is undone",
+  async () => {
+    await using fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 0 });
+    const { site } = fixture;
+    const codes = watchCalls(fixture);
+    await fixture.ctl(`cluster upgrade one --talos ${NEXT.talos} --no-wait`);
+    await fixture.nextCall("cordon", "worker");
+    await fixture.patch(
+      "bad",
+      'machine: {udev: {rules: ["1"]}, kubelet: {extraArgs: {log-flush-frequency: no-such-value}}}',
+      "--set workers",
+    );
+    await site.until("the patch is rolled back", () => codes.has("PatchRolledBack"));
+    for (const name of ["worker-1", "worker-2"]) await untilUpgraded(fixture, name);
+    site.expect("the upgrade is not blamed", !codes.has("TalosUpgradeFailed"));
+    site.expect(
+      "no worker keeps the patch",
+      site.workers.every(({ config }) => !config?.text.includes("no-such-value")),
+    );
+  },
+);
