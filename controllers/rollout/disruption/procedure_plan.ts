@@ -189,7 +189,7 @@ function observe(
     ),
     ...condition?.times,
     ...observeCordon(stored, facts),
-    ...observeReplicaWait(stored, nowMs),
+    ...observeReplicaWait(stored, facts),
     isBroken: condition?.kind === "broken",
     mustYield: false,
   };
@@ -314,7 +314,7 @@ function continueDrain(situation: Situation): Move {
   }
   const isLate = isDrainLate(situation);
   // An API that has listed the nodes is there, whatever it refuses afterwards.
-  const hasNoApi = call === "inspect" && elapsedMs > NO_API_MS;
+  const hasNoApi = call === "inspect" && elapsedMs > NO_API_MS && !situation.isApiOrderedDown;
   const { onTimeout, withoutApi, advice } = endOfDrain(situation);
   if (isLate && onTimeout === "proceed" || hasNoApi && withoutApi === "proceed") {
     return skipDrain(situation);

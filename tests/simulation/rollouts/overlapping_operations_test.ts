@@ -155,3 +155,21 @@ fullTest(
     );
   },
 );
+
+Deno.test("a drain does not time out while the only control plane reboots", async () => {
+  await using fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 0 });
+  const { site, world } = fixture;
+  await fixture.ctl("cluster set one --max-unavailable 2 --drain-timeout 1m");
+  const codes = watchCalls(fixture);
+  const [plane, worker] = [fixture.machine("cp-1"), fixture.machine("worker-1")];
+  fixture.blockDrain("worker-1");
+  await fixture.ctl("machine reboot worker-1 --no-wait");
+  await fixture.ctl("machine reboot cp-1 --no-wait");
+  await fixture.nextCall("reboot", "cp");
+  await site.until("the control plane is down", () => !plane.isReachable);
+  plane.cutPower(2 * MINUTE_MS);
+  for (const node of world.nodes.values()) node.isProtected = false;
+  site.expect("the worker is being drained", world.nodes.get(worker.id)?.isCordoned === true);
+  await fixture.nextCall("reboot", "worker");
+  deepStrictEqual([...codes], [], site.timeline);
+});
