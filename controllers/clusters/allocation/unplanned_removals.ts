@@ -34,8 +34,17 @@ import {
   type WipeConsent,
   withWipeRecord,
 } from "../../../resources/cluster/wipe_consent.ts";
-import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_MACHINE_REQUEST,
+  LABEL_MACHINE_REQUEST_SET,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
+import {
+  MachineRequest,
+  MachineRequestStatus,
+} from "../../../resources/provider/machine_request.ts";
 import { RISK_POLICY_ID, RiskAcknowledgement, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { findHeldRemovals } from "../../safety/risk/unplanned_removals.ts";
 import { riskIdOf } from "../../safety/risk_decision.ts";
@@ -115,13 +124,33 @@ export function planUnplannedRemovals(facts: RemovalFacts): RemovalDecision {
   return { records, ...!isHeld && leftMs > 0 && { retryAfterMs: leftMs } };
 }
 
-function findSettled(state: StateView, metadata: Metadata): WipeRecord | undefined {
+/**
+ * Whether a machine leaves because the request that its own set has made is deleted, and is the only
+ * one that the set loses. The set then asks the provider for another, so this replaces the machine.
+ */
+function isRequestedAgain(state: StateView, node: Metadata, { set, counted }: SetLosses): boolean {
+  const id = peekResource(state, Link, node.id)?.metadata.labels[LABEL_MACHINE_REQUEST] ?? "";
+  const request = peekResource(state, MachineRequest, id)?.metadata;
+  const isDeleted = [request, peekResource(state, MachineRequestStatus, id)?.metadata]
+    .some((each) => each?.phase === "tearingDown");
+  return isDeleted && request?.labels[LABEL_MACHINE_REQUEST_SET] === set.id && !isResized(node) &&
+    verdictOf(node) !== "held" && counted.every(({ machine }) => machine === node.id) &&
+    listResources(state, MachineSetNode, { [LABEL_MACHINE_SET]: set.id })
+      .every(({ metadata }) => metadata.id === node.id || !lacksConsent(metadata));
+}
+
+function findSettled(
+  state: StateView,
+  metadata: Metadata,
+  losses: SetLosses,
+): WipeRecord | undefined {
   const { id } = metadata;
   const request = peekResource(state, NodeForceDestroyRequest, id);
   if (isReleased(request, { metadata }, peekResource(state, ClusterMachine, id))) return "release";
   if (!mayHaveData(state, id)) return "no-data";
   // The deletion of its Link has taken the machine already, and was judged then. It still counts.
-  return isRegistered(state, id) ? undefined : "scale-down";
+  if (!isRegistered(state, id)) return "scale-down";
+  return isRequestedAgain(state, metadata, losses) ? "scale-down" : undefined;
 }
 
 function readFacts(state: StateView, cluster: string, port: NodePort, clock: Clock): RemovalFacts {
@@ -134,19 +163,23 @@ function readFacts(state: StateView, cluster: string, port: NodePort, clock: Clo
     peekResource(state, RiskPolicy, RISK_POLICY_ID),
   );
   const judged = isProtected ? removals : [];
+  const ofSets = Map.groupBy(judged, (node) => node.labels[LABEL_MACHINE_SET] ?? "");
+  const sets = [...ofSets.keys()].flatMap((id) => {
+    const set = peekResource(state, MachineSet, id)?.metadata;
+    return set?.phase === "running" ? readSetLosses(state, set, moment.nowMs) : [];
+  });
   return {
     ...moment,
     cluster,
     isProtected,
-    sets: [...new Set(judged.map((node) => node.labels[LABEL_MACHINE_SET] ?? ""))].flatMap((id) => {
-      const set = peekResource(state, MachineSet, id)?.metadata;
-      return set?.phase === "running" ? readSetLosses(state, set, moment.nowMs) : [];
-    }),
+    sets,
     removals,
-    settled: new Map(judged.flatMap((node) => {
-      const record = findSettled(state, node);
-      return record === undefined ? [] : [[node.id, record]];
-    })),
+    settled: new Map(sets.flatMap((losses) =>
+      (ofSets.get(losses.set.id) ?? []).flatMap((node) => {
+        const record = findSettled(state, node, losses);
+        return record === undefined ? [] : [[node.id, record] as const];
+      })
+    )),
     cancelable: port.listCancelable(judged),
     approved: listResources(state, RiskAcknowledgement, labels)
       .flatMap(({ metadata: { id, phase } }) => phase === "running" ? id : []),
