@@ -26,7 +26,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/git_source.proto.
  */
 export const file_batuta_git_source: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvZ2l0X3NvdXJjZS5wcm90bxIGYmF0dXRhIoICChFHaXRTb3VyY2VTZXR0aW5ncxILCgN1cmwYASABKAkSCwoDcmVmGAIgASgJEgwKBHBhdGgYAyABKAkSDwoHYWNjb3VudBgEIAEoCRIYChBpbnRlcnZhbF9zZWNvbmRzGAUgASgNEhkKEWFsbG93X2Rlc3RydWN0aXZlGAYgASgIEgoKAmNhGAcgASgJEhEKCWhvc3Rfa2V5cxgIIAMoCRIPCgdpbmNsdWRlGAkgAygJEg8KB2V4Y2x1ZGUYCiADKAkSLAoIdXBncmFkZXMYCyABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzEhAKCHBsYW5uZXJzGAwgAygJIqcBChJHaXRVcGdyYWRlU2V0dGluZ3MSEAoIc3RyYXRlZ3kYASABKAkSDgoGY2FuYXJ5GAIgASgJEg0KBXdhdmVzGAMgAygJEgwKBHNvYWsYBCABKAkSEwoLY29uY3VycmVuY3kYBSABKA0SFAoMbWF4X2ZhaWx1cmVzGAYgASgNEhUKDWFsbF9tYW5pZmVzdHMYByABKAgSEAoIYXBwcm92YWwYCCABKAkiXgoOR2l0Q3JlZGVudGlhbHMSEAoIdXNlcm5hbWUYASABKAkSEAoIcGFzc3dvcmQYAiABKAkSFwoPc3NoX3ByaXZhdGVfa2V5GAMgASgJEg8KB2FnZV9rZXkYBCABKAki1AMKD0dpdFNvdXJjZUNvbmZpZxILCgN1cmwYBiABKAkSCwoDcmVmGAcgASgJEgwKBHBhdGgYCCABKAkSDwoHYWNjb3VudBgJIAEoCRIQCghpbnRlcnZhbBgKIAEoCRIZChFhbGxvd19kZXN0cnVjdGl2ZRgLIAEoCBIRCglzdXNwZW5kZWQYDCABKAgSEAoIdXNlcm5hbWUYDSABKAkSFwoPcGFzc3dvcmRfc2VjcmV0GA4gASgJEhYKDnNzaF9rZXlfc2VjcmV0GA8gASgJEhYKDndlYmhvb2tfc2VjcmV0GBAgASgJEgoKAmNhGBEgASgJEhEKCWhvc3Rfa2V5cxgSIAMoCRIlCgZydW5fYXMYEyABKAsyFS5iYXR1dGEuU3RvcmVkQWNjb3VudBIPCgdpbmNsdWRlGBQgAygJEg8KB2V4Y2x1ZGUYFSADKAkSLAoIdXBncmFkZXMYFiABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzEhYKDmFnZV9rZXlfc2VjcmV0GBcgASgJEicKBXBhdXNlGBggASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2USEAoIcGxhbm5lcnMYGSADKAlKBAgBEAYipQEKDUdpdFNvdXJjZVNwZWMSKwoIc2V0dGluZ3MYASABKAsyGS5iYXR1dGEuR2l0U291cmNlU2V0dGluZ3MSKwoLY3JlZGVudGlhbHMYAiABKAsyFi5iYXR1dGEuR2l0Q3JlZGVudGlhbHMSFgoOd2ViaG9va19zZWNyZXQYAyABKAkSDwoHdXNlcl9pZBgEIAEoCRIRCglzdXNwZW5kZWQYBSABKAgikAUKE0dpdFNvdXJjZVN0YXR1c1NwZWMSDgoGY29tbWl0GAEgASgJEhYKDmFwcGxpZWRfY29tbWl0GAIgASgJEhIKCmFwcGxpZWRfbXMYAyABKAESDAoEY29kZRgEIAEoCRIPCgdtZXNzYWdlGAUgASgJEiYKBmVycm9ycxgGIAMoCzIWLmJhdHV0YS5HaXRTb3VyY2VFcnJvchIPCgdwZW5kaW5nGAcgAygJEhMKC2Rlc3RydWN0aXZlGAggAygJEhQKDGNvbmZpcm1hdGlvbhgJIAEoCRINCgVkcmlmdBgKIAMoCRIQCghkcmlmdF9tcxgLIAEoARItCglpbnZlbnRvcnkYDCADKAsyGi5iYXR1dGEuR2l0TWFuYWdlZFJlc291cmNlEhUKDXBlbmRpbmdfZGlmZnMYDSADKAkSEwoLZHJpZnRfZGlmZnMYDiADKAkSJQoEaGVsZBgPIAMoCzIXLmJhdHV0YS5HaXRIZWxkUmVzb3VyY2USEAoIaG9zdF9rZXkYECABKAkSFwoPaG9zdF9rZXlfb3JpZ2luGBEgASgJEhYKDnN0YWdlZF91cGdyYWRlGBIgASgJEhcKD3N0YWdlZF9jbHVzdGVycxgTIAMoCRInCgdpZ25vcmVkGBQgAygLMhYuYmF0dXRhLkdpdFNvdXJjZUVycm9yEioKB3BhdGNoZXMYFSADKAsyGS5iYXR1dGEuR2l0Q2x1c3RlclBhdGNoZXMSEwoLaXNfcmVzdG9yZWQYFiABKAgSGQoRaXNfY29tbWl0X2ludmFsaWQYFyABKAgSNgoRcmV2ZXJ0ZWRfdmVyc2lvbnMYGCADKAsyGy5iYXR1dGEuR2l0UmV2ZXJ0ZWRWZXJzaW9ucyJJChNHaXRSZXZlcnRlZFZlcnNpb25zEg8KB2NsdXN0ZXIYASABKAkSDQoFdGFsb3MYAiABKAkSEgoKa3ViZXJuZXRlcxgDIAEoCSJwChFHaXRDbHVzdGVyUGF0Y2hlcxIPCgdjbHVzdGVyGAEgASgJEg8KB2FwcGxpZWQYAiABKAkSDgoGd2FudGVkGAMgASgJEhYKDnN0YWdlZF91cGdyYWRlGAQgASgJEhEKCWlzX3JlcGFpchgFIAEoCCJgCg9HaXRIZWxkUmVzb3VyY2USDAoEbmFtZRgBIAEoCRIMCgRjb2RlGAIgASgJEhQKDGNvbmZpcm1hdGlvbhgDIAEoCRIbCgVyaXNrcxgEIAMoCzIMLmJhdHV0YS5SaXNrIj0KDkdpdFNvdXJjZUVycm9yEgwKBGZpbGUYASABKAkSDAoEbGluZRgCIAEoDRIPCgdtZXNzYWdlGAMgASgJIkwKEkdpdE1hbmFnZWRSZXNvdXJjZRIMCgR0eXBlGAEgASgJEgoKAmlkGAIgASgJEgwKBGZpbGUYAyABKAkSDgoGY29tbWl0GAQgASgJItwBCg1HaXRTb3VyY2VJbmZvEgwKBG5hbWUYASABKAkSKwoIc2V0dGluZ3MYAiABKAsyGS5iYXR1dGEuR2l0U291cmNlU2V0dGluZ3MSKwoGc3RhdHVzGAMgASgLMhsuYmF0dXRhLkdpdFNvdXJjZVN0YXR1c1NwZWMSEwoLd2ViaG9va191cmwYBCABKAkSEgoKY2hlY2tlZF9tcxgFIAEoARIRCglzdXNwZW5kZWQYBiABKAgSJwoFcGF1c2UYByABKAsyGC5iYXR1dGEuTWFpbnRlbmFuY2VQYXVzZSK5AQoTQWRkR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEisKCHNldHRpbmdzGAIgASgLMhkuYmF0dXRhLkdpdFNvdXJjZVNldHRpbmdzEisKC2NyZWRlbnRpYWxzGAMgASgLMhYuYmF0dXRhLkdpdENyZWRlbnRpYWxzEg8KB3dlYmhvb2sYBCABKAgSDwoHcmVwbGFjZRgFIAEoCBIYChBrZWVwX2NyZWRlbnRpYWxzGAYgASgIIkAKEUFkZEdpdFNvdXJjZVJlcGx5EhYKDndlYmhvb2tfc2VjcmV0GAEgASgJEhMKC3dlYmhvb2tfdXJsGAIgASgJIhcKFUxpc3RHaXRTb3VyY2VzUmVxdWVzdCI9ChNMaXN0R2l0U291cmNlc1JlcGx5EiYKB3NvdXJjZXMYASADKAsyFS5iYXR1dGEuR2l0U291cmNlSW5mbyI6ChRTeW5jR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEhQKDGNvbmZpcm1hdGlvbhgCIAEoCSJ4ChRQbGFuR2l0U291cmNlUmVxdWVzdBIqCgNhZGQYASABKAsyGy5iYXR1dGEuQWRkR2l0U291cmNlUmVxdWVzdEgAEiwKBHN5bmMYAiABKAsyHC5iYXR1dGEuU3luY0dpdFNvdXJjZVJlcXVlc3RIAEIGCgRjYWxsIl0KElBsYW5HaXRTb3VyY2VSZXBseRIlCgZzb3VyY2UYASABKAsyFS5iYXR1dGEuR2l0U291cmNlSW5mbxIgCgRwbGFuGAIgASgLMhIuYmF0dXRhLkNoYW5nZVBsYW4iUwoWUGxhbkdpdFJldmlzaW9uUmVxdWVzdBIMCgRuYW1lGAEgASgJEgsKA3JlZhgCIAEoCRIeCgVmaWxlcxgDIAMoCzIPLmJhdHV0YS5HaXRGaWxlIigKB0dpdEZpbGUSDAoEcGF0aBgBIAEoCRIPCgdjb250ZW50GAIgASgMIlcKFFBsYW5HaXRSZXZpc2lvblJlcGx5Eg4KBmNvbW1pdBgBIAEoCRIgCgRwbGFuGAIgASgLMhIuYmF0dXRhLkNoYW5nZVBsYW4SDQoFb3JkZXIYAyADKAkidQoXU3VzcGVuZEdpdFNvdXJjZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIRCglzdXNwZW5kZWQYAiABKAgSDgoGcmVhc29uGAMgASgJEikKBXVudGlsGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIXChVTdXNwZW5kR2l0U291cmNlUmVwbHkiJgoWUmVtb3ZlR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJIhYKFFJlbW92ZUdpdFNvdXJjZVJlcGx5MvUDChBHaXRTb3VyY2VTZXJ2aWNlEj0KA0FkZBIbLmJhdHV0YS5BZGRHaXRTb3VyY2VSZXF1ZXN0GhkuYmF0dXRhLkFkZEdpdFNvdXJjZVJlcGx5EkIKBExpc3QSHS5iYXR1dGEuTGlzdEdpdFNvdXJjZXNSZXF1ZXN0GhsuYmF0dXRhLkxpc3RHaXRTb3VyY2VzUmVwbHkSOwoEU3luYxIcLmJhdHV0YS5TeW5jR2l0U291cmNlUmVxdWVzdBoVLmJhdHV0YS5HaXRTb3VyY2VJbmZvEkAKBFBsYW4SHC5iYXR1dGEuUGxhbkdpdFNvdXJjZVJlcXVlc3QaGi5iYXR1dGEuUGxhbkdpdFNvdXJjZVJlcGx5EkwKDFBsYW5SZXZpc2lvbhIeLmJhdHV0YS5QbGFuR2l0UmV2aXNpb25SZXF1ZXN0GhwuYmF0dXRhLlBsYW5HaXRSZXZpc2lvblJlcGx5EkkKB1N1c3BlbmQSHy5iYXR1dGEuU3VzcGVuZEdpdFNvdXJjZVJlcXVlc3QaHS5iYXR1dGEuU3VzcGVuZEdpdFNvdXJjZVJlcGx5EkYKBlJlbW92ZRIeLmJhdHV0YS5SZW1vdmVHaXRTb3VyY2VSZXF1ZXN0GhwuYmF0dXRhLlJlbW92ZUdpdFNvdXJjZVJlcGx5YgZwcm90bzM", [file_batuta_account, file_batuta_change_set, file_batuta_maintenance, file_batuta_risk, file_google_protobuf_timestamp]);
+  fileDesc("ChdiYXR1dGEvZ2l0X3NvdXJjZS5wcm90bxIGYmF0dXRhIoICChFHaXRTb3VyY2VTZXR0aW5ncxILCgN1cmwYASABKAkSCwoDcmVmGAIgASgJEgwKBHBhdGgYAyABKAkSDwoHYWNjb3VudBgEIAEoCRIYChBpbnRlcnZhbF9zZWNvbmRzGAUgASgNEhkKEWFsbG93X2Rlc3RydWN0aXZlGAYgASgIEgoKAmNhGAcgASgJEhEKCWhvc3Rfa2V5cxgIIAMoCRIPCgdpbmNsdWRlGAkgAygJEg8KB2V4Y2x1ZGUYCiADKAkSLAoIdXBncmFkZXMYCyABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzEhAKCHBsYW5uZXJzGAwgAygJIqcBChJHaXRVcGdyYWRlU2V0dGluZ3MSEAoIc3RyYXRlZ3kYASABKAkSDgoGY2FuYXJ5GAIgASgJEg0KBXdhdmVzGAMgAygJEgwKBHNvYWsYBCABKAkSEwoLY29uY3VycmVuY3kYBSABKA0SFAoMbWF4X2ZhaWx1cmVzGAYgASgNEhUKDWFsbF9tYW5pZmVzdHMYByABKAgSEAoIYXBwcm92YWwYCCABKAkiXgoOR2l0Q3JlZGVudGlhbHMSEAoIdXNlcm5hbWUYASABKAkSEAoIcGFzc3dvcmQYAiABKAkSFwoPc3NoX3ByaXZhdGVfa2V5GAMgASgJEg8KB2FnZV9rZXkYBCABKAki1AMKD0dpdFNvdXJjZUNvbmZpZxILCgN1cmwYBiABKAkSCwoDcmVmGAcgASgJEgwKBHBhdGgYCCABKAkSDwoHYWNjb3VudBgJIAEoCRIQCghpbnRlcnZhbBgKIAEoCRIZChFhbGxvd19kZXN0cnVjdGl2ZRgLIAEoCBIRCglzdXNwZW5kZWQYDCABKAgSEAoIdXNlcm5hbWUYDSABKAkSFwoPcGFzc3dvcmRfc2VjcmV0GA4gASgJEhYKDnNzaF9rZXlfc2VjcmV0GA8gASgJEhYKDndlYmhvb2tfc2VjcmV0GBAgASgJEgoKAmNhGBEgASgJEhEKCWhvc3Rfa2V5cxgSIAMoCRIlCgZydW5fYXMYEyABKAsyFS5iYXR1dGEuU3RvcmVkQWNjb3VudBIPCgdpbmNsdWRlGBQgAygJEg8KB2V4Y2x1ZGUYFSADKAkSLAoIdXBncmFkZXMYFiABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzEhYKDmFnZV9rZXlfc2VjcmV0GBcgASgJEicKBXBhdXNlGBggASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2USEAoIcGxhbm5lcnMYGSADKAlKBAgBEAYipQEKDUdpdFNvdXJjZVNwZWMSKwoIc2V0dGluZ3MYASABKAsyGS5iYXR1dGEuR2l0U291cmNlU2V0dGluZ3MSKwoLY3JlZGVudGlhbHMYAiABKAsyFi5iYXR1dGEuR2l0Q3JlZGVudGlhbHMSFgoOd2ViaG9va19zZWNyZXQYAyABKAkSDwoHdXNlcl9pZBgEIAEoCRIRCglzdXNwZW5kZWQYBSABKAgikAUKE0dpdFNvdXJjZVN0YXR1c1NwZWMSDgoGY29tbWl0GAEgASgJEhYKDmFwcGxpZWRfY29tbWl0GAIgASgJEhIKCmFwcGxpZWRfbXMYAyABKAESDAoEY29kZRgEIAEoCRIPCgdtZXNzYWdlGAUgASgJEiYKBmVycm9ycxgGIAMoCzIWLmJhdHV0YS5HaXRTb3VyY2VFcnJvchIPCgdwZW5kaW5nGAcgAygJEhMKC2Rlc3RydWN0aXZlGAggAygJEhQKDGNvbmZpcm1hdGlvbhgJIAEoCRINCgVkcmlmdBgKIAMoCRIQCghkcmlmdF9tcxgLIAEoARItCglpbnZlbnRvcnkYDCADKAsyGi5iYXR1dGEuR2l0TWFuYWdlZFJlc291cmNlEhUKDXBlbmRpbmdfZGlmZnMYDSADKAkSEwoLZHJpZnRfZGlmZnMYDiADKAkSJQoEaGVsZBgPIAMoCzIXLmJhdHV0YS5HaXRIZWxkUmVzb3VyY2USEAoIaG9zdF9rZXkYECABKAkSFwoPaG9zdF9rZXlfb3JpZ2luGBEgASgJEhYKDnN0YWdlZF91cGdyYWRlGBIgASgJEhcKD3N0YWdlZF9jbHVzdGVycxgTIAMoCRInCgdpZ25vcmVkGBQgAygLMhYuYmF0dXRhLkdpdFNvdXJjZUVycm9yEioKB3BhdGNoZXMYFSADKAsyGS5iYXR1dGEuR2l0Q2x1c3RlclBhdGNoZXMSEwoLaXNfcmVzdG9yZWQYFiABKAgSGQoRaXNfY29tbWl0X2ludmFsaWQYFyABKAgSNgoRcmV2ZXJ0ZWRfdmVyc2lvbnMYGCADKAsyGy5iYXR1dGEuR2l0UmV2ZXJ0ZWRWZXJzaW9ucyJtChNHaXRSZXZlcnRlZFZlcnNpb25zEg8KB2NsdXN0ZXIYASABKAkSDQoFdGFsb3MYAiABKAkSEgoKa3ViZXJuZXRlcxgDIAEoCRIPCgdwYXRjaGVzGAQgAygJEhEKCWhhc19pbWFnZRgFIAEoCCKCAQoRR2l0Q2x1c3RlclBhdGNoZXMSDwoHY2x1c3RlchgBIAEoCRIPCgdhcHBsaWVkGAIgASgJEg4KBndhbnRlZBgDIAEoCRIWCg5zdGFnZWRfdXBncmFkZRgEIAEoCRIRCglpc19yZXBhaXIYBSABKAgSEAoIcHJldmlvdXMYBiABKAki7gEKD0dpdEhlbGRSZXNvdXJjZRIMCgRuYW1lGAEgASgJEgwKBGNvZGUYAiABKAkSFAoMY29uZmlybWF0aW9uGAMgASgJEhsKBXJpc2tzGAQgAygLMgwuYmF0dXRhLlJpc2sSDwoHY2x1c3RlchgFIAEoCRIMCgRmaWxlGAYgASgJEhMKC2Rlc3RydWN0aXZlGAcgAygJEhYKDndpcGVkX21hY2hpbmVzGAggAygJEioKC2hhbmRfY2hhbmdlGAkgASgLMhUuYmF0dXRhLkdpdEhhbmRDaGFuZ2USFAoMZGVsZXRlc19kYXRhGAogASgIIosDCg1HaXRIYW5kQ2hhbmdlEi8KBWFkZGVkGAEgAygLMiAuYmF0dXRhLkdpdEhhbmRDaGFuZ2UuQWRkZWRFbnRyeRIzCgdyZW1vdmVkGAIgAygLMiIuYmF0dXRhLkdpdEhhbmRDaGFuZ2UuUmVtb3ZlZEVudHJ5Ei8KBXNpemVzGAMgAygLMiAuYmF0dXRhLkdpdEhhbmRDaGFuZ2UuU2l6ZXNFbnRyeRpMCgpBZGRlZEVudHJ5EgsKA2tleRgBIAEoCRItCgV2YWx1ZRgCIAEoCzIeLmJhdHV0YS5HaXRIYW5kQ2hhbmdlLk1hY2hpbmVzOgI4ARpOCgxSZW1vdmVkRW50cnkSCwoDa2V5GAEgASgJEi0KBXZhbHVlGAIgASgLMh4uYmF0dXRhLkdpdEhhbmRDaGFuZ2UuTWFjaGluZXM6AjgBGiwKClNpemVzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgNOgI4ARoXCghNYWNoaW5lcxILCgNpZHMYASADKAkiPQoOR2l0U291cmNlRXJyb3ISDAoEZmlsZRgBIAEoCRIMCgRsaW5lGAIgASgNEg8KB21lc3NhZ2UYAyABKAkisAEKEkdpdE1hbmFnZWRSZXNvdXJjZRIMCgR0eXBlGAEgASgJEgoKAmlkGAIgASgJEgwKBGZpbGUYAyABKAkSDgoGY29tbWl0GAQgASgJEjQKBXNpemVzGAUgAygLMiUuYmF0dXRhLkdpdE1hbmFnZWRSZXNvdXJjZS5TaXplc0VudHJ5GiwKClNpemVzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgNOgI4ASLcAQoNR2l0U291cmNlSW5mbxIMCgRuYW1lGAEgASgJEisKCHNldHRpbmdzGAIgASgLMhkuYmF0dXRhLkdpdFNvdXJjZVNldHRpbmdzEisKBnN0YXR1cxgDIAEoCzIbLmJhdHV0YS5HaXRTb3VyY2VTdGF0dXNTcGVjEhMKC3dlYmhvb2tfdXJsGAQgASgJEhIKCmNoZWNrZWRfbXMYBSABKAESEQoJc3VzcGVuZGVkGAYgASgIEicKBXBhdXNlGAcgASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2UiuQEKE0FkZEdpdFNvdXJjZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIrCghzZXR0aW5ncxgCIAEoCzIZLmJhdHV0YS5HaXRTb3VyY2VTZXR0aW5ncxIrCgtjcmVkZW50aWFscxgDIAEoCzIWLmJhdHV0YS5HaXRDcmVkZW50aWFscxIPCgd3ZWJob29rGAQgASgIEg8KB3JlcGxhY2UYBSABKAgSGAoQa2VlcF9jcmVkZW50aWFscxgGIAEoCCJAChFBZGRHaXRTb3VyY2VSZXBseRIWCg53ZWJob29rX3NlY3JldBgBIAEoCRITCgt3ZWJob29rX3VybBgCIAEoCSIXChVMaXN0R2l0U291cmNlc1JlcXVlc3QiPQoTTGlzdEdpdFNvdXJjZXNSZXBseRImCgdzb3VyY2VzGAEgAygLMhUuYmF0dXRhLkdpdFNvdXJjZUluZm8iOgoUU3luY0dpdFNvdXJjZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIUCgxjb25maXJtYXRpb24YAiABKAkieAoUUGxhbkdpdFNvdXJjZVJlcXVlc3QSKgoDYWRkGAEgASgLMhsuYmF0dXRhLkFkZEdpdFNvdXJjZVJlcXVlc3RIABIsCgRzeW5jGAIgASgLMhwuYmF0dXRhLlN5bmNHaXRTb3VyY2VSZXF1ZXN0SABCBgoEY2FsbCJdChJQbGFuR2l0U291cmNlUmVwbHkSJQoGc291cmNlGAEgASgLMhUuYmF0dXRhLkdpdFNvdXJjZUluZm8SIAoEcGxhbhgCIAEoCzISLmJhdHV0YS5DaGFuZ2VQbGFuIlMKFlBsYW5HaXRSZXZpc2lvblJlcXVlc3QSDAoEbmFtZRgBIAEoCRILCgNyZWYYAiABKAkSHgoFZmlsZXMYAyADKAsyDy5iYXR1dGEuR2l0RmlsZSIoCgdHaXRGaWxlEgwKBHBhdGgYASABKAkSDwoHY29udGVudBgCIAEoDCJXChRQbGFuR2l0UmV2aXNpb25SZXBseRIOCgZjb21taXQYASABKAkSIAoEcGxhbhgCIAEoCzISLmJhdHV0YS5DaGFuZ2VQbGFuEg0KBW9yZGVyGAMgAygJInUKF1N1c3BlbmRHaXRTb3VyY2VSZXF1ZXN0EgwKBG5hbWUYASABKAkSEQoJc3VzcGVuZGVkGAIgASgIEg4KBnJlYXNvbhgDIAEoCRIpCgV1bnRpbBgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiFwoVU3VzcGVuZEdpdFNvdXJjZVJlcGx5IiYKFlJlbW92ZUdpdFNvdXJjZVJlcXVlc3QSDAoEbmFtZRgBIAEoCSIWChRSZW1vdmVHaXRTb3VyY2VSZXBseTL1AwoQR2l0U291cmNlU2VydmljZRI9CgNBZGQSGy5iYXR1dGEuQWRkR2l0U291cmNlUmVxdWVzdBoZLmJhdHV0YS5BZGRHaXRTb3VyY2VSZXBseRJCCgRMaXN0Eh0uYmF0dXRhLkxpc3RHaXRTb3VyY2VzUmVxdWVzdBobLmJhdHV0YS5MaXN0R2l0U291cmNlc1JlcGx5EjsKBFN5bmMSHC5iYXR1dGEuU3luY0dpdFNvdXJjZVJlcXVlc3QaFS5iYXR1dGEuR2l0U291cmNlSW5mbxJACgRQbGFuEhwuYmF0dXRhLlBsYW5HaXRTb3VyY2VSZXF1ZXN0GhouYmF0dXRhLlBsYW5HaXRTb3VyY2VSZXBseRJMCgxQbGFuUmV2aXNpb24SHi5iYXR1dGEuUGxhbkdpdFJldmlzaW9uUmVxdWVzdBocLmJhdHV0YS5QbGFuR2l0UmV2aXNpb25SZXBseRJJCgdTdXNwZW5kEh8uYmF0dXRhLlN1c3BlbmRHaXRTb3VyY2VSZXF1ZXN0Gh0uYmF0dXRhLlN1c3BlbmRHaXRTb3VyY2VSZXBseRJGCgZSZW1vdmUSHi5iYXR1dGEuUmVtb3ZlR2l0U291cmNlUmVxdWVzdBocLmJhdHV0YS5SZW1vdmVHaXRTb3VyY2VSZXBseWIGcHJvdG8z", [file_batuta_account, file_batuta_change_set, file_batuta_maintenance, file_batuta_risk, file_google_protobuf_timestamp]);
 
 /**
  * @generated from message batuta.GitSourceSettings
@@ -544,7 +544,7 @@ export type GitSourceStatusSpec = Message<"batuta.GitSourceStatusSpec"> & {
   isCommitInvalid: boolean;
 
   /**
-   * The versions that a held commit takes back. No further machine gets them.
+   * What a held commit takes back. No further machine gets it.
    *
    * @generated from field: repeated batuta.GitRevertedVersions reverted_versions = 24;
    */
@@ -559,7 +559,7 @@ export const GitSourceStatusSpecSchema: GenMessage<GitSourceStatusSpec> = /*@__P
   messageDesc(file_batuta_git_source, 5);
 
 /**
- * The versions of a cluster on the server that are higher than those in git; empty for the others.
+ * The parts of a cluster on the server that git no longer wants.
  *
  * @generated from message batuta.GitRevertedVersions
  */
@@ -570,6 +570,8 @@ export type GitRevertedVersions = Message<"batuta.GitRevertedVersions"> & {
   cluster: string;
 
   /**
+   * The versions that are higher than those in git; empty for the others.
+   *
    * @generated from field: string talos = 2;
    */
   talos: string;
@@ -578,6 +580,20 @@ export type GitRevertedVersions = Message<"batuta.GitRevertedVersions"> & {
    * @generated from field: string kubernetes = 3;
    */
   kubernetes: string;
+
+  /**
+   * The IDs of the config patches that differ from git.
+   *
+   * @generated from field: repeated string patches = 4;
+   */
+  patches: string[];
+
+  /**
+   * The extensions or the kernel arguments differ from git.
+   *
+   * @generated from field: bool has_image = 5;
+   */
+  hasImage: boolean;
 };
 
 /**
@@ -623,6 +639,13 @@ export type GitClusterPatches = Message<"batuta.GitClusterPatches"> & {
    * @generated from field: bool is_repair = 5;
    */
   isRepair: boolean;
+
+  /**
+   * The patches that the server had before `applied`.
+   *
+   * @generated from field: string previous = 6;
+   */
+  previous: string;
 };
 
 /**
@@ -661,6 +684,44 @@ export type GitHeldResource = Message<"batuta.GitHeldResource"> & {
    * @generated from field: repeated batuta.Risk risks = 4;
    */
   risks: Risk[];
+
+  /**
+   * Empty for a resource that is no cluster.
+   *
+   * @generated from field: string cluster = 5;
+   */
+  cluster: string;
+
+  /**
+   * @generated from field: string file = 6;
+   */
+  file: string;
+
+  /**
+   * The destructive effects on this resource, and the first 100 machines that they wipe.
+   *
+   * @generated from field: repeated string destructive = 7;
+   */
+  destructive: string[];
+
+  /**
+   * @generated from field: repeated string wiped_machines = 8;
+   */
+  wipedMachines: string[];
+
+  /**
+   * Set if the wipes would undo a change that was made by hand.
+   *
+   * @generated from field: batuta.GitHandChange hand_change = 9;
+   */
+  handChange?: GitHandChange | undefined;
+
+  /**
+   * The effects go beyond the disks of these machines.
+   *
+   * @generated from field: bool deletes_data = 10;
+   */
+  deletesData: boolean;
 };
 
 /**
@@ -669,6 +730,58 @@ export type GitHeldResource = Message<"batuta.GitHeldResource"> & {
  */
 export const GitHeldResourceSchema: GenMessage<GitHeldResource> = /*@__PURE__*/
   messageDesc(file_batuta_git_source, 8);
+
+/**
+ * How the members of a cluster differ from its template, after a change outside git.
+ *
+ * @generated from message batuta.GitHandChange
+ */
+export type GitHandChange = Message<"batuta.GitHandChange"> & {
+  /**
+   * The UUIDs that the template lacks, by the ID of their machine set.
+   *
+   * @generated from field: map<string, batuta.GitHandChange.Machines> added = 1;
+   */
+  added: { [key: string]: GitHandChange_Machines };
+
+  /**
+   * The UUIDs that it lists for those sets, and that have left or are being replaced.
+   *
+   * @generated from field: map<string, batuta.GitHandChange.Machines> removed = 2;
+   */
+  removed: { [key: string]: GitHandChange_Machines };
+
+  /**
+   * The sizes that were raised, by the ID of their machine set.
+   *
+   * @generated from field: map<string, uint32> sizes = 3;
+   */
+  sizes: { [key: string]: number };
+};
+
+/**
+ * Describes the message batuta.GitHandChange.
+ * Use `create(GitHandChangeSchema)` to create a new message.
+ */
+export const GitHandChangeSchema: GenMessage<GitHandChange> = /*@__PURE__*/
+  messageDesc(file_batuta_git_source, 9);
+
+/**
+ * @generated from message batuta.GitHandChange.Machines
+ */
+export type GitHandChange_Machines = Message<"batuta.GitHandChange.Machines"> & {
+  /**
+   * @generated from field: repeated string ids = 1;
+   */
+  ids: string[];
+};
+
+/**
+ * Describes the message batuta.GitHandChange.Machines.
+ * Use `create(GitHandChange_MachinesSchema)` to create a new message.
+ */
+export const GitHandChange_MachinesSchema: GenMessage<GitHandChange_Machines> = /*@__PURE__*/
+  messageDesc(file_batuta_git_source, 9, 0);
 
 /**
  * @generated from message batuta.GitSourceError
@@ -699,7 +812,7 @@ export type GitSourceError = Message<"batuta.GitSourceError"> & {
  * Use `create(GitSourceErrorSchema)` to create a new message.
  */
 export const GitSourceErrorSchema: GenMessage<GitSourceError> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 9);
+  messageDesc(file_batuta_git_source, 10);
 
 /**
  * @generated from message batuta.GitManagedResource
@@ -726,6 +839,13 @@ export type GitManagedResource = Message<"batuta.GitManagedResource"> & {
    * @generated from field: string commit = 4;
    */
   commit: string;
+
+  /**
+   * In that commit: the sizes of a cluster's machine sets that have a class, by their IDs.
+   *
+   * @generated from field: map<string, uint32> sizes = 5;
+   */
+  sizes: { [key: string]: number };
 };
 
 /**
@@ -733,7 +853,7 @@ export type GitManagedResource = Message<"batuta.GitManagedResource"> & {
  * Use `create(GitManagedResourceSchema)` to create a new message.
  */
 export const GitManagedResourceSchema: GenMessage<GitManagedResource> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 10);
+  messageDesc(file_batuta_git_source, 11);
 
 /**
  * @generated from message batuta.GitSourceInfo
@@ -786,7 +906,7 @@ export type GitSourceInfo = Message<"batuta.GitSourceInfo"> & {
  * Use `create(GitSourceInfoSchema)` to create a new message.
  */
 export const GitSourceInfoSchema: GenMessage<GitSourceInfo> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 11);
+  messageDesc(file_batuta_git_source, 12);
 
 /**
  * @generated from message batuta.AddGitSourceRequest
@@ -836,7 +956,7 @@ export type AddGitSourceRequest = Message<"batuta.AddGitSourceRequest"> & {
  * Use `create(AddGitSourceRequestSchema)` to create a new message.
  */
 export const AddGitSourceRequestSchema: GenMessage<AddGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 12);
+  messageDesc(file_batuta_git_source, 13);
 
 /**
  * @generated from message batuta.AddGitSourceReply
@@ -860,7 +980,7 @@ export type AddGitSourceReply = Message<"batuta.AddGitSourceReply"> & {
  * Use `create(AddGitSourceReplySchema)` to create a new message.
  */
 export const AddGitSourceReplySchema: GenMessage<AddGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 13);
+  messageDesc(file_batuta_git_source, 14);
 
 /**
  * @generated from message batuta.ListGitSourcesRequest
@@ -873,7 +993,7 @@ export type ListGitSourcesRequest = Message<"batuta.ListGitSourcesRequest"> & {
  * Use `create(ListGitSourcesRequestSchema)` to create a new message.
  */
 export const ListGitSourcesRequestSchema: GenMessage<ListGitSourcesRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 14);
+  messageDesc(file_batuta_git_source, 15);
 
 /**
  * @generated from message batuta.ListGitSourcesReply
@@ -890,7 +1010,7 @@ export type ListGitSourcesReply = Message<"batuta.ListGitSourcesReply"> & {
  * Use `create(ListGitSourcesReplySchema)` to create a new message.
  */
 export const ListGitSourcesReplySchema: GenMessage<ListGitSourcesReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 15);
+  messageDesc(file_batuta_git_source, 16);
 
 /**
  * @generated from message batuta.SyncGitSourceRequest
@@ -914,7 +1034,7 @@ export type SyncGitSourceRequest = Message<"batuta.SyncGitSourceRequest"> & {
  * Use `create(SyncGitSourceRequestSchema)` to create a new message.
  */
 export const SyncGitSourceRequestSchema: GenMessage<SyncGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 16);
+  messageDesc(file_batuta_git_source, 17);
 
 /**
  * @generated from message batuta.PlanGitSourceRequest
@@ -943,7 +1063,7 @@ export type PlanGitSourceRequest = Message<"batuta.PlanGitSourceRequest"> & {
  * Use `create(PlanGitSourceRequestSchema)` to create a new message.
  */
 export const PlanGitSourceRequestSchema: GenMessage<PlanGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 17);
+  messageDesc(file_batuta_git_source, 18);
 
 /**
  * @generated from message batuta.PlanGitSourceReply
@@ -969,7 +1089,7 @@ export type PlanGitSourceReply = Message<"batuta.PlanGitSourceReply"> & {
  * Use `create(PlanGitSourceReplySchema)` to create a new message.
  */
 export const PlanGitSourceReplySchema: GenMessage<PlanGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 18);
+  messageDesc(file_batuta_git_source, 19);
 
 /**
  * @generated from message batuta.PlanGitRevisionRequest
@@ -1000,7 +1120,7 @@ export type PlanGitRevisionRequest = Message<"batuta.PlanGitRevisionRequest"> & 
  * Use `create(PlanGitRevisionRequestSchema)` to create a new message.
  */
 export const PlanGitRevisionRequestSchema: GenMessage<PlanGitRevisionRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 19);
+  messageDesc(file_batuta_git_source, 20);
 
 /**
  * @generated from message batuta.GitFile
@@ -1024,7 +1144,7 @@ export type GitFile = Message<"batuta.GitFile"> & {
  * Use `create(GitFileSchema)` to create a new message.
  */
 export const GitFileSchema: GenMessage<GitFile> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 20);
+  messageDesc(file_batuta_git_source, 21);
 
 /**
  * @generated from message batuta.PlanGitRevisionReply
@@ -1058,7 +1178,7 @@ export type PlanGitRevisionReply = Message<"batuta.PlanGitRevisionReply"> & {
  * Use `create(PlanGitRevisionReplySchema)` to create a new message.
  */
 export const PlanGitRevisionReplySchema: GenMessage<PlanGitRevisionReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 21);
+  messageDesc(file_batuta_git_source, 22);
 
 /**
  * @generated from message batuta.SuspendGitSourceRequest
@@ -1094,7 +1214,7 @@ export type SuspendGitSourceRequest = Message<"batuta.SuspendGitSourceRequest"> 
  * Use `create(SuspendGitSourceRequestSchema)` to create a new message.
  */
 export const SuspendGitSourceRequestSchema: GenMessage<SuspendGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 22);
+  messageDesc(file_batuta_git_source, 23);
 
 /**
  * @generated from message batuta.SuspendGitSourceReply
@@ -1107,7 +1227,7 @@ export type SuspendGitSourceReply = Message<"batuta.SuspendGitSourceReply"> & {
  * Use `create(SuspendGitSourceReplySchema)` to create a new message.
  */
 export const SuspendGitSourceReplySchema: GenMessage<SuspendGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 23);
+  messageDesc(file_batuta_git_source, 24);
 
 /**
  * @generated from message batuta.RemoveGitSourceRequest
@@ -1124,7 +1244,7 @@ export type RemoveGitSourceRequest = Message<"batuta.RemoveGitSourceRequest"> & 
  * Use `create(RemoveGitSourceRequestSchema)` to create a new message.
  */
 export const RemoveGitSourceRequestSchema: GenMessage<RemoveGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 24);
+  messageDesc(file_batuta_git_source, 25);
 
 /**
  * @generated from message batuta.RemoveGitSourceReply
@@ -1137,7 +1257,7 @@ export type RemoveGitSourceReply = Message<"batuta.RemoveGitSourceReply"> & {
  * Use `create(RemoveGitSourceReplySchema)` to create a new message.
  */
 export const RemoveGitSourceReplySchema: GenMessage<RemoveGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 25);
+  messageDesc(file_batuta_git_source, 26);
 
 /**
  * Writes GitSource resources together with their secrets, and starts syncs.
