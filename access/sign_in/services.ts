@@ -46,6 +46,7 @@ export function createSignInServices(
   site: SignInContext,
   links: Links,
   confirmations: Confirmations,
+  loginCommand: string,
 ): Service[] {
   const logins = new KeyLogins(site, confirmations);
   return [
@@ -68,7 +69,7 @@ export function createSignInServices(
       createLink: async ({ identity }, call) => {
         const principal = site.authorizer.principalOf(call);
         if (principal.session !== undefined) getFreshSession(site, call);
-        return { url: await links.createFor(identity, call, principal) };
+        return { url: await links.createFor(identity, call, principal), loginCommand };
       },
     }),
   ];

@@ -177,7 +177,7 @@ function unreachable(
 ): CodedError {
   const failure = detailOf(cause, "connectFailure");
   const advice = failure === "tls"
-    ? 'if the server uses a self-signed CA, run the "ctl login --fingerprint" command that it printed at startup, or pass --ca'
+    ? 'if the server uses a self-signed CA, run the "ctl login --fingerprint" command that it printed at startup, which an Admin also gets from "ctl user link", or pass --ca'
     : server.startsWith("http:") && failure === "closed"
     ? 'a server with authentication requires https: run the "ctl login" command that it printed at startup'
     : 'check that "batuta serve" or "batuta lab" is running and listens on this address ' +

@@ -53,13 +53,14 @@ export function startSignIn(context: Context, apiPort: ApiPort, state: StateCore
   }
   const site: SignInContext = { state, url, authorizer, clock: context.clock };
   const links = new Links(site, apiDirectoryOf(config));
+  const loginCommand = `batuta ctl ${loginArguments(url, caPem)}`;
   const pages = createPages(site, {
     links,
     confirmations,
     localAccounts: config.auth.localAccounts,
     createUsers: config.auth.createUsers,
     provider: providerOf(context, site),
-    loginCommand: `batuta ctl ${loginArguments(url, caPem)}`,
+    loginCommand,
     hasUi: context.ui !== undefined,
     sourceUrl,
     log,
@@ -69,7 +70,7 @@ export function startSignIn(context: Context, apiPort: ApiPort, state: StateCore
   const first = links.createFirst();
   return {
     services: [
-      ...createSignInServices(site, links, confirmations),
+      ...createSignInServices(site, links, confirmations, loginCommand),
       createBearerTokenService(site, config.auth.maxServiceKeyLifetime),
     ],
     http: { ...pages, ...forAll },

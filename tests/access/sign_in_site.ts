@@ -47,7 +47,7 @@ export async function startSignInPages(
   const site = { state, clock, authorizer, url: `http://127.0.0.1:${listener.port}` };
   const [links, confirmations] = [new Links(site, directory), createConfirmations(clock)];
   const options = { links, confirmations, provider, log, localAccounts: true, loginCommand: "" };
-  const services = createSignInServices(site, links, confirmations);
+  const services = createSignInServices(site, links, confirmations, "batuta ctl login");
   const server = createAuthorizingServer(authorizer, {
     services,
     http: createPages(site, {

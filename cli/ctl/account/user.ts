@@ -3,9 +3,15 @@
 /** `batuta ctl user` and `batuta ctl whoami`. @module */
 
 import { sh } from "../../../lib/base/shell.ts";
-import { findResource } from "../../../lib/cosi/typed.ts";
+import { listedNames, oneLine } from "../../../lib/base/words.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResource, findResources } from "../../../lib/cosi/typed.ts";
 import { SignInService } from "../../../proto/gen/batuta/sign_in_pb.ts";
-import { CURRENT_USER_ID, CurrentUser } from "../../../resources/auth/current_user.ts";
+import {
+  ClusterPermission,
+  CURRENT_USER_ID,
+  CurrentUser,
+} from "../../../resources/auth/current_user.ts";
 import { createClient } from "../../../lib/rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import type { ConfirmOptions } from "../confirm.ts";
@@ -15,6 +21,8 @@ import { type ListOptions, readRole, type RoleOptions, withManagement } from "./
 import { print } from "../output/print.ts";
 import type { OutputOptions } from "../output/formats.ts";
 import { acceptsRules, confirmDeletion, type InheritOptions } from "./named_rules.ts";
+
+const MAX_CLUSTERS = 10;
 
 /** Creates a user, who has no credentials yet. */
 export async function runCreate(
@@ -39,12 +47,15 @@ export async function runCreate(
 
 /** Prints a one-time sign-in link. */
 export async function runLink(identity: string, options: ConnectOptions): Promise<void> {
-  const { url } = await withState(
+  const { url, loginCommand } = await withState(
     options,
     (_, channel) => createClient(SignInService, channel).createLink({ identity }),
   );
   console.error(`Anyone who opens this link within 72 hours can sign in as "${identity}":`);
   writeOutput(`${url}\n`);
+  if (loginCommand !== "") {
+    console.error(`Send this command too, for the command line:\n  ${oneLine(loginCommand)}`);
+  }
 }
 
 /** Prints one row for each user. */
@@ -81,20 +92,36 @@ export async function runDelete(
   writeOutput(`user "${email}" deleted\n`);
 }
 
+/** The clusters on which the access policy grants more than the role on the server. */
+async function listClusterRoles(state: State, serverRole: string) {
+  if (!["None", "Reader", "Auditor"].includes(serverRole)) return [];
+  return (await findResources(state, ClusterPermission))
+    .map(({ metadata, spec }) => ({
+      cluster: metadata.id,
+      role: spec.canUpdateTalos ? "Operator" : "Reader",
+    }))
+    .filter(({ role }) => role === "Operator" || serverRole === "None");
+}
+
 /** Prints the caller's identity and role as the server sees them. */
 export async function runWhoami(options: ConnectOptions & OutputOptions): Promise<void> {
-  const user = await withState(
-    options,
-    (state) => findResource(state, CurrentUser, CURRENT_USER_ID),
+  const [user, clusters] = await withState(options, async (state) => {
+    const user = await findResource(state, CurrentUser, CURRENT_USER_ID);
+    return [user, await listClusterRoles(state, user?.spec.role ?? "")] as const;
+  });
+  const scoped = [...Map.groupBy(clusters, ({ role }) => role)].map(([role, same]) =>
+    `${role} on ${listedNames(same.map(({ cluster }) => cluster), MAX_CLUSTERS)}`
   );
   const { userId = "", identity = "", role = "" } = user?.spec ?? {};
   const anonymous = userId === "";
   print(
     options.output,
-    { identity, role, anonymous },
+    { identity, role, anonymous, clusters },
     () =>
       anonymous
         ? "anonymous: authentication is disabled on this server\n"
-        : `${identity} (${role})\n`,
+        : `${identity} (${
+          [...role === "None" && scoped.length > 0 ? [] : [role], ...scoped].join("; ")
+        })\n`,
   );
 }
