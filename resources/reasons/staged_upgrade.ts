@@ -39,7 +39,8 @@ export const StagedUpgradeReason = defineReasons({
     severity: "progress",
     message: (wave: number, time: string) => `wave ${wave} starts after the soak time, at ${time}`,
     description: "A wave has finished, and the upgraded clusters are watched for the soak time.",
-    outlook: "Batuta starts the next wave if the upgraded clusters stay ready.",
+    outlook: "Batuta starts the next wave if the upgraded clusters stay ready. " +
+      "`batuta ctl rollout resume fleet/NAME --now` ends the soak time.",
   },
   StagedUpgradeWaitsForCluster: {
     severity: "blocked",

@@ -15,7 +15,7 @@ const MAX_NAMES = 10;
 
 /** One sentence for each group of clusters. `spec` is the status before the command. */
 export function listControlEffects(
-  verb: "pause" | "resume" | "approve" | "abort",
+  verb: "pause" | "resume" | "approve" | "endSoak" | "abort",
   spec: StagedUpgradeSpec,
 ): string[] {
   const line = (text: string, clusters: readonly StagedCluster[]): string[] =>
@@ -39,6 +39,7 @@ export function listControlEffects(
         ...line("Releases the waves of", pending),
       ];
     case "approve":
+    case "endSoak":
       return line("Releases the wave of", pending.filter(({ wave }) => wave === pending[0]?.wave));
     case "abort":
       return [

@@ -12,6 +12,7 @@ import {
   StagedUpgradeSpec_Phase as Phase,
   StagedUpgradeSpecSchema,
   StagedUpgradeStep_Kind as Kind,
+  type StagedWave,
 } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { OF_SERVER } from "../permissions.ts";
 
@@ -84,4 +85,18 @@ export function isInterrupted({ state, writtenMs, step }: StagedCluster): boolea
 /** Whether a cluster has got a staged change that has changed none of its machines. */
 export function isUnchanged({ state, writtenMs, changedMachines }: StagedCluster): boolean {
   return state === State.UPGRADED && writtenMs > 0 && changedMachines === 0;
+}
+
+/** When the soak time before a wave ends. */
+export function soakEndMs({ waves }: StagedUpgradeSpec, index: number, seconds: number): number {
+  const finishedMs = Math.max(...waves.slice(0, index).map(({ finishedMs }) => finishedMs));
+  return waves[index]?.soakEndedMs || finishedMs + seconds * 1000;
+}
+
+/** The wave that waits for its soak time, if one does. */
+export function findSoakingWave(spec: StagedUpgradeSpec, nowMs: number): StagedWave | undefined {
+  const index = spec.waves.findIndex(({ finishedMs }) => finishedMs === 0);
+  const isSoaking = spec.phase === Phase.RUNNING && index > 0 && !spec.waves[index]?.startedMs &&
+    nowMs < soakEndMs(spec, index, spec.settings?.soakSeconds ?? 0);
+  return isSoaking ? spec.waves[index] : undefined;
 }

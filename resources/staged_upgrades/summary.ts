@@ -28,6 +28,16 @@ export function splitWaves(text: string): string[] {
     .filter(Boolean);
 }
 
+/** Says how the settings of a staged upgrade or a git source order the clusters. */
+export function describeOrder(
+  { canary, waves }: { readonly canary: string; readonly waves: readonly string[] },
+): string {
+  const declared = [...canary ? [`the canary ${canary}`] : [], ...waves];
+  return declared.length === 0
+    ? "the smallest cluster first, because no canary or wave is declared"
+    : `${declared.join(", then ")}, then the others; smaller clusters first`;
+}
+
 /** The phase in lower case. */
 export function phaseWordOf({ phase }: StagedUpgradeSpec): string {
   return wordsOf(Phase[phase]);

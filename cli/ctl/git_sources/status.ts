@@ -13,6 +13,7 @@ import {
   GitSourceStatusSpecSchema,
 } from "../../../proto/gen/batuta/git_source_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { describeOrder } from "../../../resources/staged_upgrades/summary.ts";
 import { timeOf } from "../output/rows.ts";
 import { describePause } from "../../../resources/reasons/rollout.ts";
 import { adviceOf } from "../../../resources/reasons/declared_remedies.ts";
@@ -65,6 +66,9 @@ export function formatStatus(info: GitSourceInfo, withoutProblem = "Synced"): st
     Include: settings.include.join(", "),
     Exclude: settings.exclude.join(", "),
     Upgrades: settings.upgrades?.strategy ?? "",
+    Order: clusters.length > 1 && settings.upgrades?.strategy !== "immediate"
+      ? describeOrder(settings.upgrades ?? { canary: "", waves: [] })
+      : "",
     Account: settings.account,
     Planners: settings.planners.join(", "),
     "Host key": settings.hostKeys.join(", "),

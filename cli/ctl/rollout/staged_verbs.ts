@@ -46,7 +46,7 @@ export async function runOnStagedUpgrade(
       ? runRevert(name, options)
       : undoVersions(channel, name, spec, options));
   }
-  const control = verb === "skip" ? "abort" : verb;
+  const control = verb === "skip" ? "abort" : verb === "resume" && options.now ? "endSoak" : verb;
   if (options.dryRun) {
     return writeOutput([...listControlEffects(control, spec), DRY_RUN, ""].join("\n"));
   }

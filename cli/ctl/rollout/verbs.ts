@@ -43,7 +43,8 @@ export async function runVerb(
       return await runOnServer(channel, verb, target, options);
     }
     const ofPause = verb === "pause" && kind !== "change" ? [] : ["for", "reason"] as const;
-    const unsupported = (["selector", "all", "except", "now", ...ofPause] as const)
+    const ofResume = kind === "fleet" ? [] : ["now"] as const;
+    const unsupported = (["selector", "all", "except", ...ofResume, ...ofPause] as const)
       .find((flag) => options[flag] !== undefined);
     if (unsupported) throw usageError(`--${unsupported} cannot be used with ${kind}/NAME`);
     if (options.acceptDowntime) {

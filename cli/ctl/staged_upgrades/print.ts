@@ -15,6 +15,7 @@ import { printTime } from "../../../resources/maintenance/pause.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import {
   describeCounts,
+  describeOrder,
   describePlan,
   describeTarget,
   phaseWordOf,
@@ -40,6 +41,7 @@ function settingsOf({ settings }: StagedUpgradeSpec): Record<string, string> {
     Target: describeTarget(settings),
     Pace: `${concurrency} at a time, soak time ${printDuration(soakSeconds)}, ` +
       (change ? "stops at the first failure" : `failure budget ${maxFailures}`),
+    Order: describeOrder(settings),
     Approval: approval.replace("-", " "),
   };
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The effects of pause, resume, abort, skip and approve. Each changes the spec that it is given. @module */
+/** The effects of pause, resume, abort, skip, approve and the end of a soak time. Each changes the spec that it is given. @module */
 
 import { withoutJumpMs } from "../../../lib/base/clock.ts";
 import {
@@ -14,7 +14,11 @@ import {
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
 import { isSkippable } from "../../../resources/staged_upgrades/awaited.ts";
-import { hasEnded, isUnchanged } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import {
+  findSoakingWave,
+  hasEnded,
+  isUnchanged,
+} from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn } from "../../../resources/staged_upgrades/summary.ts";
 import { setReason, setState } from "./cluster_progress.ts";
 import {
@@ -33,6 +37,7 @@ export function control(spec: StagedUpgradeSpec, command: Command, nowMs: number
   else if (command.verb === Verb.ABORT) abort(spec, command, nowMs);
   else if (command.verb === Verb.SKIP) skip(spec, command, nowMs);
   else if (command.verb === Verb.APPROVE) approve(spec, command, nowMs);
+  else if (command.verb === Verb.END_SOAK) endSoak(spec, nowMs);
   else pause(spec, command, nowMs);
 }
 
@@ -59,11 +64,16 @@ function approve(spec: StagedUpgradeSpec, { actor }: Command, nowMs: number): vo
   [wave.approvedBy, wave.approvedMs] = [actor, nowMs];
 }
 
+function endSoak(spec: StagedUpgradeSpec, nowMs: number): void {
+  const wave = findSoakingWave(spec, nowMs);
+  if (wave !== undefined) wave.soakEndedMs = nowMs;
+}
+
 /** Makes a finished wave run again. The waves after it wait for the soak time again. */
 function reopen({ waves }: StagedUpgradeSpec, reopened: number): void {
   for (const [index, wave] of waves.entries()) {
     if (index === reopened) wave.finishedMs = 0;
-    else if (index > reopened && wave.finishedMs === 0) wave.startedMs = 0;
+    else if (index > reopened && wave.finishedMs === 0) wave.startedMs = wave.soakEndedMs = 0;
   }
 }
 

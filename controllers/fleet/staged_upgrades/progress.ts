@@ -16,7 +16,11 @@ import {
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { printTime } from "../../../resources/maintenance/pause.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
-import { checkRoundOf, isUnchanged } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import {
+  checkRoundOf,
+  isUnchanged,
+  soakEndMs,
+} from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn, describeCounts } from "../../../resources/staged_upgrades/summary.ts";
 import {
   type Facts,
@@ -108,8 +112,7 @@ function findMissingApproval(spec: StagedUpgradeSpec, index: number): Reason | u
 /** Holds a wave for the soak time, its approval, and then the health checks of the upgraded clusters. */
 function soak(spec: StagedUpgradeSpec, index: number, facts: Facts): Reason | undefined {
   const { nowMs, settings: { soakSeconds } } = facts;
-  const earlier = spec.waves.slice(0, index).map(({ finishedMs }) => finishedMs);
-  const endMs = Math.max(...earlier) + soakSeconds * 1000;
+  const endMs = soakEndMs(spec, index, soakSeconds);
   if (nowMs < endMs) return StagedUpgradeReason.StagedUpgradeSoaking(index + 1, printTime(endMs));
   const approval = findMissingApproval(spec, index);
   spec.needsApproval = approval !== undefined;

@@ -44,12 +44,18 @@ function matcherOf(wave: string, selected: readonly Candidate[]): (each: Candida
   );
 }
 
+/** A cluster without machines would test nothing. */
+function sizeOf({ size }: Candidate): number {
+  return size || Number.MAX_SAFE_INTEGER;
+}
+
 function divide(
   waves: readonly string[],
   selected: readonly Candidate[],
   first?: Candidate,
 ): Wave[] {
-  const all = selected.filter(({ needsUpgrade }) => needsUpgrade);
+  const all = selected.filter(({ needsUpgrade }) => needsUpgrade)
+    .sort((a, b) => sizeOf(a) - sizeOf(b));
   const left = new Set(all.filter((each) => each !== first));
   let reached = 0;
   const membersOf = (wave: string): Candidate[] => {
@@ -73,7 +79,7 @@ function divide(
     .filter(({ members }) => members.length > 0);
 }
 
-/** The waves that have clusters, the canary first. Each cluster is in the first wave that takes it. */
+/** The waves that have clusters, the canary first. Each cluster is in the first wave that takes it, the smaller ones first. */
 export function assignWaves(
   { waves, canary }: Pick<StagedUpgradeSettings, "waves" | "canary">,
   selected: readonly Candidate[],
@@ -86,11 +92,10 @@ export function assignWaves(
   const all = divide(waves, selected).map(({ members }) => members);
   const earliest = all.map((members) => members.filter(({ isUnaffected }) => !isUnaffected))
     .find(({ length }) => length > 0) ?? all[0] ?? [];
-  // A cluster without machines would test nothing.
-  const sizeOf = ({ size }: Candidate): number => size || Number.MAX_SAFE_INTEGER;
-  const bySize = earliest.toSorted((a, b) => sizeOf(a) - sizeOf(b));
+  // A pause or an outage of the smallest cluster must not make a larger one the canary.
+  const smallest = earliest.filter((each) => sizeOf(each) === sizeOf(earliest[0] ?? each));
   const first = canary === ""
-    ? bySize.find(({ isAvailable }) => isAvailable) ?? bySize[0]
+    ? smallest.find(({ isAvailable }) => isAvailable) ?? smallest[0]
     : selected.find(({ name, needsUpgrade }) => name === canary && needsUpgrade);
   if (first?.isUnaffected && earliest.some(({ isUnaffected }) => !isUnaffected)) {
     throw invalid(

@@ -26,10 +26,14 @@ Deno.test("the canary is an available cluster of the first wave, unless it is na
   strictEqual(wavesOf("env=staging", "d"), "d hij bcefg");
 });
 
-Deno.test("the canary is the smallest available cluster that has machines", () => {
+Deno.test("smaller clusters that have machines go first, also while they are unavailable", () => {
   const sizes: Record<string, number> = { a: 1, b: 9, c: 0, e: 3, h: 2 };
   const sized = CLUSTERS.map((each) => ({ ...each, size: sizes[each.name] ?? 5 }));
-  strictEqual(assignWaves({ waves: [], canary: "" }, sized)[0]?.members[0]?.name, "e");
+  deepStrictEqual(
+    assignWaves({ waves: ["30%"], canary: "" }, sized)
+      .map(({ members }) => members.map(({ name }) => name).join("")),
+    ["h", "ed", "fgijbc"],
+  );
 });
 
 Deno.test("percentages are cumulative and include the canary", () => {

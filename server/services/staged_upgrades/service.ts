@@ -43,7 +43,11 @@ import {
   StagedUpgradeCommand,
   StagedUpgradeConfig,
 } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
-import { hasEnded, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import {
+  findSoakingWave,
+  hasEnded,
+  StagedUpgrade,
+} from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { isSkippable } from "../../../resources/staged_upgrades/awaited.ts";
 import { StagedWrites } from "../../../resources/staged_upgrades/staged_writes.ts";
 import {
@@ -109,6 +113,7 @@ export function createStagedUpgradeService(options: StagedUpgradeServiceOptions)
     abort: command(Verb.ABORT),
     skip: command(Verb.SKIP),
     approve: command(Verb.APPROVE),
+    endSoak: command(Verb.END_SOAK),
   });
 }
 
@@ -300,7 +305,13 @@ async function removeOldest(state: StateCore): Promise<void> {
   }
 }
 
-function checkCommand(name: string, spec: StagedUpgradeSpec, verb: Verb, cluster: string): void {
+function checkCommand(
+  name: string,
+  spec: StagedUpgradeSpec,
+  verb: Verb,
+  cluster: string,
+  nowMs: number,
+): void {
   const refusal = (text: string, code: ErrorCode = "failedPrecondition") =>
     new CodedError(code, `Cannot change staged upgrade "${name}": ${text}`);
   if (hasEnded(spec)) throw refusal(`it is ${phaseWordOf(spec)}`);
@@ -309,6 +320,9 @@ function checkCommand(name: string, spec: StagedUpgradeSpec, verb: Verb, cluster
   }
   if (verb === Verb.APPROVE && !spec.needsApproval) {
     throw refusal(`no wave waits for an approval; its status is: ${spec.message}`);
+  }
+  if (verb === Verb.END_SOAK && !findSoakingWave(spec, nowMs)) {
+    throw refusal(`no wave waits for its soak time; its status is: ${spec.message}`);
   }
   if (verb !== Verb.SKIP) return;
   const entry = spec.clusters.find(({ name }) => name === cluster);
@@ -337,7 +351,7 @@ async function sendCommand(
   const { state, authorizer, call } = request;
   const [{ name, spec }, { principal, runAs }] = [get(request, given), permissionsOf(request)];
   requireControl(request, spec);
-  checkCommand(name, spec, verb, cluster);
+  checkCommand(name, spec, verb, cluster, request.clock.nowMs());
   if (verb === Verb.RESUME) {
     refuseLimitedBearer(principal);
     await amend(state, name, { runAs });

@@ -16,6 +16,7 @@ import { machineClass } from "../../gitops/definitions.ts";
 import { startWithSpares, VERSIONS } from "../lifecycle/new_clusters.ts";
 import { NEXT } from "../rollouts/operations.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
+import { fullTest } from "../../support/full_tier.ts";
 import { receiveNotifications } from "./notifications.ts";
 
 const CREATE = "source create fleet https://git.example/fleet.git";
@@ -89,6 +90,33 @@ Deno.test("a commit upgrades the canary, and the other cluster after it", async 
   deepStrictEqual(status().drift, []);
   strictEqual(world.get(StagedUpgrade, name).spec.message, "2 of 2 clusters upgraded");
 });
+
+fullTest(
+  "source sync --wait outlasts the default soak time, which a user can also end",
+  async () => {
+    await using fixture = await startWithSpares(2);
+    const { site, world } = fixture;
+    fixture.losses.judgesDrains = false;
+    fixture.commandTimeoutMinutes = 60;
+    const versions = () => Object.values(MACHINES).map((name) => fixture.machine(name).version);
+    commit(fixture, VERSIONS.talos);
+    match(await fixture.ctl(`${CREATE} --wait`), /Order: +the smallest cluster first/);
+    commit(fixture, NEXT.talos);
+    match(await fixture.ctl("source sync fleet --wait"), /after the soak time/);
+    deepStrictEqual(versions(), [NEXT.talos, NEXT.talos]);
+
+    await fixture.ctl(`${CREATE} --replace --upgrades staged-all --soak 24h`);
+    commit(fixture, NEXT.talos, "{name: a, inline: {machine: {sysctls: {a: '1'}}}}");
+    await fixture.ctl("source sync fleet");
+    const name = world.get(GitSourceStatus, "fleet").spec.stagedUpgrade;
+    const end = `rollout resume fleet/${name} --now`;
+    match(await fixture.refused(end), /no wave waits for its soak time/);
+    const status = () => world.get(StagedUpgrade, name).spec;
+    await site.until("the soak time", () => status().code === "StagedUpgradeSoaking");
+    await fixture.ctl(`${end} --wait`);
+    strictEqual(listClustersWith(fixture, "sysctls").length, 2);
+  },
+);
 
 function listClustersWith(fixture: Fixture, text: string): string[] {
   return Object.entries(MACHINES).flatMap(([cluster, name]) =>

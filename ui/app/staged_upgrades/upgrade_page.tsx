@@ -25,7 +25,8 @@ import { clusterSkip, type Upgrade, upgradeControl, upgradeRevert } from "./upgr
 import { labelOf, toneOf, useControlRole } from "./upgrade_state.ts";
 import { ClusterList, membersOf, WaveSteps } from "./waves.tsx";
 
-const { ClusterNeedsDecision, StagedUpgradeNeedsApproval } = StagedUpgradeReason;
+const { ClusterNeedsDecision, StagedUpgradeNeedsApproval, StagedUpgradeSoaking } =
+  StagedUpgradeReason;
 
 function Status({ spec: { phase, code, message, settings } }: { spec: StagedUpgradeSpec }) {
   const title = capitalize(withLocalTimes(message));
@@ -104,7 +105,7 @@ export function UpgradePage({ upgrade }: { upgrade: Upgrade }) {
   const { navigate } = useHost();
   const needs = useControlRole(spec);
   const control = (
-    label: "Pause" | "Resume" | "Approve" | "Abort",
+    label: "Pause" | "Resume" | "Approve" | "Continue" | "Abort",
     kind?: Action["kind"],
   ): Action => ({
     ...{ label, kind, needs },
@@ -116,6 +117,7 @@ export function UpgradePage({ upgrade }: { upgrade: Upgrade }) {
     : spec.phase === Phase.RUNNING
     ? control("Pause")
     : control("Resume", change && spec.phase === Phase.FAILED ? undefined : "primary");
+  const endSoak = spec.code === StagedUpgradeSoaking.code ? [control("Continue")] : [];
   const open = (name: string) => navigate(path`/upgrades?upgrade=${name}`);
   const revert: Action[] = change?.gitSource !== "" ? [] : [{
     ...{ label: "Undo", kind: spec.phase === Phase.FAILED ? "primary" : undefined, needs },
@@ -138,7 +140,7 @@ export function UpgradePage({ upgrade }: { upgrade: Upgrade }) {
       crumbs={[{ label: "Staged upgrades", to: "/upgrades" }]}
       badge={<Badge tone={toneOf(spec)} pill>{labelOf(spec)}</Badge>}
       summary={capitalize(`${change ? "" : "to "}${describeTarget(spec.settings)}`)}
-      actions={hasEnded(spec) ? revert : [next, ...revert, control("Abort", "danger")]}
+      actions={hasEnded(spec) ? revert : [next, ...endSoak, ...revert, control("Abort", "danger")]}
       help="clusters/staged-upgrades"
     >
       <Columns aside={<Settings spec={spec} />}>

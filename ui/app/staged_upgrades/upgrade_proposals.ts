@@ -17,6 +17,7 @@ import {
 import { listControlEffects } from "../../../resources/staged_upgrades/control_effects.ts";
 import {
   clustersIn,
+  describeOrder,
   describePlan,
   describeTarget,
   templateWarningOf,
@@ -86,9 +87,12 @@ function effectsOf(spec: StagedUpgradeSpec, reply: CreateStagedUpgradeReply): Om
       describePlan(cluster, spec.settings)
     }`
   );
+  const order = spec.settings && planned.length > 1
+    ? `Order: ${describeOrder(spec.settings)}.`
+    : [];
   return {
     skipped: clustersIn(spec, State.SKIPPED).map(({ name, message }) => `${name}: ${message}`),
-    notes: [templateWarningOf(spec) ?? [], risks, reply.warnings, waves].flat(),
+    notes: [templateWarningOf(spec) ?? [], risks, reply.warnings, order, waves].flat(),
     count: planned.length,
     ...planned.length > 0 && { weight: reboots ? "reboot" : "restart" },
   };
@@ -143,11 +147,16 @@ export function upgradeRevert({ name, spec }: Upgrade, onDone: (name: string) =>
 
 /** Pauses, resumes, approves or aborts a staged upgrade. */
 export function upgradeControl(
-  verb: "Pause" | "Resume" | "Approve" | "Abort",
+  verb: "Pause" | "Resume" | "Approve" | "Continue" | "Abort",
   { name, spec }: Upgrade,
 ): Proposal {
-  const method =
-    ({ Pause: "pause", Resume: "resume", Approve: "approve", Abort: "abort" } as const)[verb];
+  const method = ({
+    Pause: "pause",
+    Resume: "resume",
+    Approve: "approve",
+    Continue: "endSoak",
+    Abort: "abort",
+  } as const)[verb];
   const run = async (api: Api) => void await api.client(StagedUpgradeService)[method]({ name });
   const failed = spec.phase === Phase.FAILED ? clustersIn(spec, State.FAILED) : [];
   const retried = formatList(failed.map((cluster) => cluster.name));
@@ -158,6 +167,7 @@ export function upgradeControl(
       ...retried ? [`The failed clusters are tried again, even after a rollback: ${retried}.`] : [],
     ],
     approve: ["The next wave starts once the changed clusters have passed their health checks."],
+    endSoak: ["The soak time ends now. An approval and the health checks are still needed."],
     abort: ["The staged upgrade cannot be resumed, and nothing is rolled back.", STEPS_FINISH],
   }[method];
   return {
@@ -167,7 +177,9 @@ export function upgradeControl(
       steps: [call(`${verb} ${name}`, run)],
       notes: [...notes, ...listControlEffects(method, spec)],
       basis: notes,
-      command: ctl("rollout", method === "abort" ? "skip" : method, `fleet/${name}`),
+      command: method === "endSoak"
+        ? ctl("rollout", "resume", `fleet/${name}`, "--now")
+        : ctl("rollout", method === "abort" ? "skip" : method, `fleet/${name}`),
     }),
   };
 }
