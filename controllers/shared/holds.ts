@@ -72,6 +72,7 @@ export const CLUSTER_HOLDS = derived(
 export const CHANGE_HOLDS = derived(
   {
     stops: every(StagedStop),
+    gitSources: GIT_SOURCES,
     rollouts: partitioned(RolloutHoldStatus, LABEL_CLUSTER, (spec) => ({
       shared: spec?.paused ?? [],
       own: [...Map.groupBy(spec?.exemptions ?? [], ({ machine }) => machine)],
@@ -106,7 +107,7 @@ function toHoldState(
   const fault = sources.faults?.find(({ spec }) => spec.blocksJoins);
   const [revert] = (sources.gitSources ?? []).flatMap(({ metadata, spec }) =>
     spec.revertedVersions.filter(({ cluster }) => cluster === name)
-      .map(({ talos, kubernetes }) => ({ source: metadata.id, talos, kubernetes }))
+      .map((each) => ({ ...each, source: metadata.id }))
   );
   return {
     ...revert && { revert },

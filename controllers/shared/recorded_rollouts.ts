@@ -124,7 +124,9 @@ export function findRolloutHold(
 ): Hold | undefined {
   const [operation, id] = [kindOfChange(change), patchOfChange(change)];
   const isUpgrade = operation === "talos" || operation === "kubernetes";
-  const version = isUpgrade
+  const version = change?.kind === Kind.IMAGE
+    ? { kind: "image" } as const
+    : isUpgrade
     ? { kind: operation, version: change?.revision ?? "" } as const
     : undefined;
   const ofPatch = id === ""

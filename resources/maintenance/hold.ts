@@ -23,11 +23,16 @@ import type {
 import type { RolloutKind } from "../cluster/operation_kinds.ts";
 import { type PauseDetails, RolloutReason } from "../reasons/rollout.ts";
 import { BackupReason } from "../reasons/backup.ts";
-import { GitSourceReason } from "../reasons/git_sources.ts";
 import type { Metadata } from "../../lib/cosi/resource.ts";
 import type { StagedStopSpec_Change } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { ANNOTATION_CLUSTER_LOCKED, ANNOTATION_MACHINE_LOCKED } from "../labels.ts";
-import { type HeldChange, isStagedChange, patchesOf } from "./held_change.ts";
+import {
+  findRevertReason,
+  type HeldChange,
+  isStagedChange,
+  patchesOf,
+  type Revert,
+} from "./held_change.ts";
 import { detailsOf, endMsOf, printTime } from "./pause.ts";
 import { findRestoreReason } from "./restore_hold.ts";
 import { firstOpenMs } from "./schedule.ts";
@@ -96,7 +101,7 @@ const ACTIONS = {
   /** A user's drain, reboot, shutdown or removal of a machine is admitted. */
   request: [...PAUSES, "window"],
   /** A change enters the configuration that a machine gets next. */
-  includeChange: ["stagedStop", "rolloutPause", "exemptionOfOtherChange"],
+  includeChange: ["stagedStop", "rolloutPause", "gitRevert", "exemptionOfOtherChange"],
   /** A machine in maintenance mode gets Talos, or its first configuration. A paused cluster may grow. */
   install: ["globalPause"],
   /** A git source writes its commit. */
@@ -122,7 +127,7 @@ const OVERRIDES = {
 
 /** The holds that the exemptions of a RolloutHoldStatus pass. */
 const EXEMPTIONS: Record<"undo" | "now", readonly HoldKind[]> = {
-  undo: [...PAUSES, "rolloutPause", "joinFault", "window"],
+  undo: [...PAUSES, "rolloutPause", "joinFault", "window", "gitRevert"],
   now: ["window"],
 };
 
@@ -149,12 +154,7 @@ export interface HoldState {
   readonly joinFault?: Reason | undefined;
   /** A jump of the server's clock that is not confirmed. It ends no pause and opens no window. */
   readonly clockJumpMs?: number;
-  /** The versions that a git source no longer wants, while the downgrade is held. */
-  readonly revert?: {
-    readonly source: string;
-    readonly talos: string;
-    readonly kubernetes: string;
-  };
+  readonly revert?: Revert;
   /** An urgent staged patch may run beside a staged upgrade of the versions. */
   readonly stops?: readonly {
     readonly upgrade: string;
@@ -238,8 +238,8 @@ export function listUndoing(state: HoldState, operation: RolloutKind): string[] 
 }
 
 /** Whether the action `includeChange` can be held at all. */
-export function mayHoldPatches({ stops = [], rollouts }: HoldState): boolean {
-  return stops.length > 0 || rollouts !== undefined;
+export function mayHoldPatches({ stops = [], rollouts, revert }: HoldState): boolean {
+  return stops.length > 0 || rollouts !== undefined || revert !== undefined;
 }
 
 type Query = Subject & { readonly action: HeldAction; readonly nowMs: number };
@@ -273,11 +273,12 @@ const EVALUATORS: Record<HoldKind, (state: HoldState, query: Query) => Evaluatio
         : undefined),
   stagedStop: ({ stops }, { change }) =>
     change && endless(stops?.find((stop) => isStagedChange(change, stop.change))?.reason),
-  gitRevert: ({ revert }, { change }) =>
-    endless(
-      (change?.kind === "talos" || change?.kind === "kubernetes") &&
-        revert?.[change.kind] === change.version &&
-        GitSourceReason.GitUpgradeReverted(revert.source, change.version),
+  // The generator of configurations names no operation, and must not leave out the undo of a failure.
+  gitRevert: (state, { machine, change }) =>
+    state.revert && change && endless(
+      !(patchesOf(change).length > 0 &&
+        isExempt("gitRevert", state, { machine, operation: "config" })) &&
+        findRevertReason(change, state.revert),
     ),
 };
 
@@ -302,7 +303,7 @@ function hasAnnotation(metadata: Metadata | undefined, annotation: string): bool
   return metadata !== undefined && Object.hasOwn(metadata.annotations, annotation);
 }
 
-function isExempt(kind: HoldKind, state: HoldState, { machine, operation }: Query): boolean {
+function isExempt(kind: HoldKind, state: HoldState, { machine, operation }: Subject): boolean {
   return listExemptions(state, machine, operation)
     .some(({ isUndo }) => passesHold(isUndo, kind));
 }

@@ -5,7 +5,10 @@ import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import type { Metadata } from "../../lib/cosi/resource.ts";
 import { findCronProblem } from "../../lib/lang/cron.ts";
-import { ClusterMaintenanceSpecSchema as Schema } from "../../proto/gen/batuta/maintenance_pb.ts";
+import {
+  ClusterMaintenanceSpecSchema as Schema,
+  RolloutHoldStatusSpecSchema,
+} from "../../proto/gen/batuta/maintenance_pb.ts";
 import { findHold, type HeldAction, listHolds } from "./hold.ts";
 import { printTime } from "./pause.ts";
 import { deepStrictEqual } from "node:assert/strict";
@@ -79,7 +82,7 @@ Deno.test("a jump of the clock ends no pause and opens no window, and closes non
 });
 
 Deno.test("a revert in git holds only the version that it takes back", () => {
-  const revert = { source: "fleet", talos: "", kubernetes: "1.35.0" };
+  const revert = { source: "fleet", talos: "", kubernetes: "1.35.0", patches: [], hasImage: false };
   const changes = [
     { kind: "kubernetes", version: "1.35.0" },
     { kind: "kubernetes", version: "1.34.1" },
@@ -89,6 +92,30 @@ Deno.test("a revert in git holds only the version that it takes back", () => {
   deepStrictEqual(
     changes.map((change) => findHold({ revert }, "start", { nowMs: 0, change })?.kind),
     ["gitRevert", undefined, undefined, undefined],
+  );
+});
+
+Deno.test("a revert in git holds its patches and its image, but not the undo of a failure", () => {
+  const revert = { source: "fleet", talos: "", kubernetes: "", patches: ["a"], hasImage: true };
+  const changes = [
+    { kind: "patch", id: "a" },
+    { kind: "patch", id: "b" },
+    { kind: "image" },
+    { kind: "talos", version: "1.15.0", hasNewSchematic: true },
+    { kind: "talos", version: "1.15.0" },
+  ] as const;
+  deepStrictEqual(
+    changes.map((change) => findHold({ revert }, "includeChange", { change })?.kind),
+    ["gitRevert", undefined, "gitRevert", "gitRevert", undefined],
+  );
+  const rollouts = create(RolloutHoldStatusSpecSchema, {
+    exemptions: [{ machine: "broken", operation: "config", patch: "a", isUndo: true }],
+  });
+  deepStrictEqual(
+    ["broken", "other"].map((machine) =>
+      findHold({ revert, rollouts }, "includeChange", { machine, change: changes[0] })?.kind
+    ),
+    [undefined, "gitRevert"],
   );
 });
 

@@ -76,7 +76,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     DrainTimedOut DrainUsesBudget ChangeBreaksWorkload RebootStalled DuplicateHostname
     DuplicateUUID EtcdBackupFailed EtcdBackupScheduleDisabled EtcdDataLost EtcdDowngradeFailed
     EtcdRestoreConflict ForeignFinalizer HardwareMismatch HealthGateFailed ImportChangesMachines InstallationFailed
-    GitAccessDenied GitAccountMissing GitChangesRefused GitCommitInvalid GitConfirmationRequired GitUpgradeReverted
+    GitAccessDenied GitAccountMissing GitChangeReverted GitChangesRefused GitCommitInvalid GitConfirmationRequired GitUpgradeReverted
     GitHostKeyChanged GitLimitExceeded GitOwnershipConflict GitSecretMissing
     GitRiskNotAcknowledged GitSourceSuspended GitUpgradeIncomplete GitUpgradeStopped ManifestDataLoss SecretNotFound
     InstallationIncomplete InstallationNeedsReboot ConfigReturnsAfterReset InstallerPullFailed InvalidConfig InvalidConfigPatch JoinTokenInvalid JoinTokenNoLongerValid

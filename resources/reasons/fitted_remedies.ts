@@ -72,6 +72,9 @@ const DESCRIPTIONS = {
   cancelReboots: ["Cancel the reboots.", UNDONE],
   approveRisks: ["Approve the risk, if you want its consequence.", { loss: "protection", loses: "the protection against this risk, and what its message names" }],
   endOverdue: ["Repair the awaited machine, or undo the operation.", IF_REMOVED],
+  // Git
+  correctCommit: ["Correct or revert the commit. After a change by hand, such as a replacement, commit that change too.", UNDONE],
+  approveCommit: ["Approve the commit, if you want its consequences.", { loss: "data", loses: "what the status of the source lists" }],
   // Holds and drains
   liftHold: ["End the pause or the lock, or open a maintenance window.", HOLD],
   resumeRollouts: ["Resume the rollout.", HOLD],

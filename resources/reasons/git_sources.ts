@@ -5,9 +5,15 @@
 import { defineReasons } from "../../lib/base/reason.ts";
 import { sh } from "../../lib/base/shell.ts";
 import { describePause, type PauseDetails } from "./rollout.ts";
-import { lifting, step } from "./advice.ts";
+import { lifting, otherwise, step } from "./advice.ts";
+import { Fitted } from "./fitted_remedies.ts";
 import { IF_UNDONE } from "./losses.ts";
 import { NO_LOSS } from "./remedy.ts";
+
+const READ_STATUS = otherwise(
+  "Correct or revert the commit. `batuta ctl source status` says why it waits.",
+  IF_UNDONE,
+);
 
 /** Reasons of git sources. */
 export const GitSourceReason = defineReasons({
@@ -141,16 +147,7 @@ export const GitSourceReason = defineReasons({
     message: (resource: string) =>
       `syncing ${resource} deletes data or wipes machines, and waits for a confirmation`,
     description: "A git source changes nothing of a cluster until an Admin confirms its data loss.",
-    remedies: [
-      step(
-        "If the loss is not intended, correct the repository. After a replacement by hand, commit the new machine's UUID.",
-        NO_LOSS,
-      ),
-      {
-        description: "Review `batuta ctl source status`, and run the command that it prints.",
-        loss: { loss: "data", loses: "the machines and resources that the status lists" },
-      },
-    ],
+    remedies: [Fitted.correctCommit, Fitted.approveCommit, READ_STATUS],
   },
   GitUpgradeReverted: {
     severity: "actionRequired",
@@ -159,28 +156,23 @@ export const GitSourceReason = defineReasons({
       `"${sh`batuta ctl source status ${source}`}" says why that commit waits`,
     description: "A commit takes an upgrade back, and cannot be applied yet. No further machine " +
       "gets the version.",
-    remedies: [
-      step(
-        "To finish the upgrade, commit its version again. Kubernetes cannot go back by a minor version.",
-        { loss: "availability", loses: "each remaining machine in turn, while it is upgraded" },
-      ),
-      {
-        description:
-          "To go back, run the command that `batuta ctl source status` prints for an Admin.",
-        loss: { loss: "availability", loses: "each upgraded machine, while it is downgraded" },
-      },
-    ],
+    remedies: [Fitted.approveCommit, Fitted.correctCommit, READ_STATUS],
+  },
+  GitChangeReverted: {
+    severity: "actionRequired",
+    message: (source: string, change: string) =>
+      `the change of ${change} is stopped, because git source ${source} has another; ` +
+      `"${sh`batuta ctl source status ${source}`}" says why that commit waits`,
+    description:
+      "A commit replaces a config patch, extensions or kernel arguments, and cannot be " +
+      "applied yet. No further machine gets what it replaces.",
+    remedies: [Fitted.correctCommit, Fitted.approveCommit, READ_STATUS],
   },
   GitRiskNotAcknowledged: {
     severity: "actionRequired",
     message: (risks: string) => `the commit waits for an acknowledgement: ${risks}`,
     description: "A git source does not apply a change that may strand a machine or destroy data.",
-    remedies: [
-      step("Fix or revert the commit, or run the command in the message.", {
-        loss: "protection",
-        loses: "the protection against these risks, if you run the command",
-      }),
-    ],
+    remedies: [Fitted.correctCommit, Fitted.approveCommit, READ_STATUS],
   },
   GitSourceSuspended: {
     severity: "actionRequired",

@@ -23,6 +23,7 @@ export type ManualStep =
   | "powerOff"
   | "bootFromDisk"
   | "addMachine"
+  | "commitEdit"
   | "emptyDisk"
   | "freeDiskSpace"
   | "relaxPodDisruptionBudget"

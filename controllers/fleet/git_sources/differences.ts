@@ -41,7 +41,10 @@ import {
 import { faultsOf } from "../../../resources/templates/faults.ts";
 import type { RenderedTemplate } from "../../../resources/templates/load.ts";
 import { isOfSecret } from "../../../resources/templates/secret_changes.ts";
+import type { GitHandChange } from "../../../proto/gen/batuta/git_source_pb.ts";
+import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import type { Definition } from "./definitions.ts";
+import { findHandChange, sizesOf } from "./hand_changes.ts";
 import {
   describeManaged,
   type FileError,
@@ -59,6 +62,9 @@ export interface Hold {
   readonly reason: Reason;
   readonly errors?: readonly FileError[];
   readonly destructive?: readonly string[];
+  /** The machines that the destructive effects wipe, and whether they delete anything else. */
+  readonly wipedMachines?: readonly string[];
+  readonly deletesData?: boolean;
   readonly confirmation?: string;
   /** The risks that need an acknowledgement. */
   readonly risks?: readonly Risk[];
@@ -72,6 +78,10 @@ export interface Difference extends Managed {
   readonly isRemoved?: boolean;
   /** Why the removal may be a mistake. It then always needs a confirmation. */
   readonly doubt?: string | undefined;
+  /** The growth by hand that the changes take back. Its wipes always need a confirmation. */
+  readonly handChange?: GitHandChange | undefined;
+  /** The sizes of the template's sets that have a class. */
+  readonly sizes?: Readonly<Record<string, number>>;
   /** The source derives the resource from others. No file defines it, and no inventory lists it. */
   readonly isGenerated?: boolean;
   /** Its patches have waited for their turn in a staged upgrade, so they are no drift. */
@@ -194,6 +204,8 @@ export async function findDifferences(
 ): Promise<Difference[]> {
   const manager = managerNameOf(name);
   const conflicts = findConflicts(state, name, definitions);
+  const inventory = peekResource(state, GitSourceStatus, name)?.spec.inventory ?? [];
+  const applied = new Map(inventory.map((each) => [keyOf(each), each.sizes]));
   const compare = async (definition: Definition): Promise<Difference> => {
     const message = conflicts.get(keyOf(definition));
     if (message !== undefined) {
@@ -220,6 +232,8 @@ export async function findDifferences(
         ),
         waitsFor,
         deferred,
+        sizes: sizesOf(template),
+        handChange: findHandChange(state, template, changes, applied.get(keyOf(definition)) ?? {}),
       };
     } catch (error) {
       if (faultsOf(error).length === 0) throw error;

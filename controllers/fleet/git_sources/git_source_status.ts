@@ -232,7 +232,12 @@ async function compare(
     delegation: { stagedUpgrade: stagedUpgrade || staged.stagedUpgrade, stagedClusters },
     reason: staged.reason ?? ofVersions.reason,
   };
-  const revertedVersions = findRevertedVersions(ports.state, review.differences);
+  const revertedVersions = findRevertedVersions(
+    ports.state,
+    differences,
+    review.differences,
+    patches,
+  );
   if (upgrade.differences.length === 0) return { review, upgrade, patches, revertedVersions };
   const generated = !satisfies(ports.changes.roleOf(spec.runAs) ?? "None", "Operator")
     ? upgrade.differences.map((each) => ({

@@ -63,7 +63,7 @@ export function findHolds(
   );
   return differences.map((difference) => {
     const isOwn = (cause = difference): boolean => cause === difference;
-    const { type, id, file, isRemoved, doubt } = difference;
+    const { type, id, file, isRemoved, doubt, handChange } = difference;
     if (preview?.problems.length) {
       const errors = preview.problems.filter(({ change }) => isOwn(changes[change]?.cause))
         .map(({ change, text }) => ({ file, line: 0, ...changes[change]?.source, message: text }));
@@ -92,7 +92,7 @@ export function findHolds(
       const reason = GitSourceReason.GitRiskNotAcknowledged(risks.map(describeRisk).join("; "));
       return { destructive, reason, risks: risks.map((risk) => ({ ...risk, machines: [] })) };
     }
-    if (destructive.length === 0 || allowDestructive && !doubt) return undefined;
+    if (destructive.length === 0 || allowDestructive && !doubt && !handChange) return undefined;
     const confirmation = digestOf([
       commit,
       resources.filter((_, index) => isOwn(changes[index]?.cause)).map((
@@ -101,6 +101,13 @@ export function findHolds(
       losses.map(({ ref, count, machines }) => [ref?.id, count, machines.toSorted()]),
     ]);
     const reason = GitSourceReason.GitConfirmationRequired(describeManaged(difference));
-    return confirmations.includes(confirmation) ? undefined : { destructive, confirmation, reason };
+    if (confirmations.includes(confirmation)) return undefined;
+    return {
+      destructive,
+      confirmation,
+      reason,
+      wipedMachines: [...new Set(losses.flatMap(({ machines }) => machines))],
+      deletesData: isRemoved || losses.some(({ machines }) => machines.length === 0),
+    };
   });
 }

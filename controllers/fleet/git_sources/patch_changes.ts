@@ -45,7 +45,7 @@ function hasMachines(state: StateView, cluster: string, patch: Metadata | undefi
 }
 
 /** An update of annotations, as when a source adopts a cluster, reaches no machine. */
-function hasEffect(state: StateView, { verb, resource }: TemplateChange): boolean {
+export function hasEffect(state: StateView, { verb, resource }: TemplateChange): boolean {
   const stored = state.peek(resource.metadata);
   if (verb !== "update" || stored === undefined) return true;
   const [before, after] = [stored, resource]

@@ -14,19 +14,22 @@ import { create } from "@bufbuild/protobuf";
 import { withoutJumpMs } from "../../../lib/base/clock.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import type { Write } from "../../../lib/cosi/plan.ts";
-import type {
-  GitClusterPatches,
-  GitRevertedVersions,
-  GitSourceConfig,
-  GitSourceStatusSpec,
+import {
+  type GitClusterPatches,
+  type GitHeldResource,
+  GitHeldResourceSchema,
+  type GitRevertedVersions,
+  type GitSourceConfig,
+  type GitSourceStatusSpec,
 } from "../../../proto/gen/batuta/git_source_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { originOf } from "../../../resources/config/credentials.ts";
 import { findSourcePause, intervalSecondsOf } from "../../../resources/git_sources/git_source.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { hasChanged } from "../../../resources/rules.ts";
 import { keyOf } from "../../../resources/templates/existing.ts";
-import type { Difference } from "./differences.ts";
+import type { Difference, Hold } from "./differences.ts";
 import { confirmationOf } from "./holds.ts";
 import { describeManaged, type FileError } from "./ownership.ts";
 import type { Revision } from "./repository.ts";
@@ -100,6 +103,19 @@ export function problemFields(
   };
 }
 
+function heldOf(difference: Difference, hold: Hold): GitHeldResource {
+  const { type, id, file, handChange } = difference;
+  const { confirmation = "", deletesData = false } = hold;
+  return create(GitHeldResourceSchema, {
+    ...{ name: describeManaged(difference), code: hold.reason.code, file },
+    ...{ cluster: type === Cluster.type ? id : "", confirmation, deletesData },
+    ...confirmation && handChange && { handChange },
+    risks: hold.risks?.slice(0, MAX_LISTED) ?? [],
+    destructive: hold.destructive?.slice(0, MAX_LISTED) ?? [],
+    wipedMachines: hold.wipedMachines?.slice(0, MAX_LISTED) ?? [],
+  });
+}
+
 /** The status once the allowed changes are written. */
 function resultOf(
   review: Review,
@@ -107,9 +123,7 @@ function resultOf(
 ): [Reason | undefined, Fields] {
   const { differences, allowed } = review;
   const listed = new Map(before.inventory.map((each) => [keyOf(each), each]));
-  const holds = differences.flatMap((each) =>
-    each.hold ? { ...each.hold, name: describeManaged(each) } : []
-  );
+  const holds = differences.flatMap((each) => each.hold ? { ...each.hold, difference: each } : []);
   const blocker = differences.find(({ waitsFor }) => waitsFor)?.waitsFor;
   const reason = holds[0]?.reason ??
     (blocker && GitSourceReason.GitWaitingForDeletion(describeManaged(blocker))) ?? upgrade?.reason;
@@ -119,17 +133,14 @@ function resultOf(
   );
   const [drift, driftDiffs] = describe(drifted, review);
   const inventory = differences.flatMap(
-    ({ type, id, file, hold, waitsFor, isRemoved, isGenerated }) => {
+    ({ type, id, file, hold, waitsFor, isRemoved, isGenerated, sizes }) => {
       if (isGenerated) return [];
       if (hold?.reason.code === GitSourceReason.GitOwnershipConflict.code) return [];
       if (hold || waitsFor) return listed.get(keyOf({ type, id })) ?? [];
-      return isRemoved ? [] : { type, id, file, commit };
+      return isRemoved ? [] : { type, id, file, commit, sizes: { ...sizes } };
     },
   );
-  const held = holds.slice(0, MAX_LISTED)
-    .map(({ name, reason: { code }, confirmation = "", risks = [] }) => (
-      { name, code, confirmation, risks: risks.slice(0, MAX_LISTED) }
-    ));
+  const held = holds.slice(0, MAX_LISTED).map((hold) => heldOf(hold.difference, hold));
   return [reason, {
     ...problemFields(reason, holds.flatMap(({ errors = [] }) => errors)),
     inventory,

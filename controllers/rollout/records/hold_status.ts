@@ -21,6 +21,7 @@ import {
 import {
   type MachineRollout,
   MachineRollout_Phase as Phase,
+  RolloutChange_Kind as Kind,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { StagedCluster_State } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -180,7 +181,12 @@ function selectExemptions(
   return candidates.filter(({ machine }) => changing.has(machine)).flatMap(
     ({ machine, record: { change }, isUndo }) => {
       const operation = kindOfChange(change);
-      const hold = findHold(holds, "start", { nowMs, machine, operation });
+      const id = patchOfChange(change);
+      const ofImage = change?.kind === Kind.IMAGE ? { kind: "image" } as const : undefined;
+      const hold = findHold(holds, "start", {
+        ...{ nowMs, machine, operation },
+        change: id === "" ? ofImage : { kind: "patch", id },
+      });
       if (hold === undefined || !passesHold(isUndo, hold.kind)) return [];
       const { code, message } = hold.blocker;
       return create(ExemptionSchema, {

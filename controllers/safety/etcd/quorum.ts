@@ -76,7 +76,10 @@ export function findQuorumRisk(
       ? undefined
       : EtcdQuorumAtRisk(
         `etcd would lose its quorum without ${change.reboots}: ${left} of its ${voters.length} members ` +
-          "would be left healthy; bring the others back, or remove them from the cluster",
+          `would be left healthy; bring ${
+            missing.map(memberName).join(", ") || "the others"
+          } back, ` +
+          "or remove them from the cluster",
       );
   }
   if (isQuorum(left, rest.length)) return undefined;

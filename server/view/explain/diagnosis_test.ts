@@ -23,6 +23,9 @@ import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { JoinReason } from "../../../resources/reasons/join.ts";
 import { onlyCauses } from "../../../resources/reasons/problem_text.ts";
+import { EtcdReason } from "../../../resources/reasons/etcd.ts";
+import { MachineReason } from "../../../resources/reasons/machine.ts";
+import { MachineProblems, MachineVarUsage } from "../../../resources/machine/machine_problems.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
 import { MachineDiagnosis } from "../../../resources/machine/machine_diagnosis.ts";
@@ -346,4 +349,28 @@ Deno.test("two failing kubelets get the undo only of a recent patch that both ha
   strictEqual(await firstRemedy(48, "worker-1", "worker-2"), log);
   strictEqual(await firstRemedy(-0.01, "worker-1", "worker-2"), log);
   strictEqual(await firstRemedy(1, "worker-1"), log);
+});
+
+Deno.test("a control plane that does not answer leads, and not the healthy one that waits for it", async () => {
+  const [first, second] = await new StagedCluster()
+    .wait(EtcdReason.EtcdQuorumAtRisk("etcd would lose its quorum"), "cp-1")
+    .wait(MachineReason.TalosAPIUnreachable(), "cp-2")
+    .explain();
+  deepStrictEqual([first?.machineNames, second?.causedBy], [["cp-2"], "TalosAPIUnreachable"]);
+});
+
+Deno.test("a full /var explains a suspected change, and its talosctl command has a context", async () => {
+  const { code } = LastingReason.VarFillingUp;
+  const explainWith = (usedPercent: number) =>
+    new StagedCluster()
+      .put(MachineProblems, WORKER, {
+        spec: { problems: [{ code, message: "full", isLasting: true }] },
+      })
+      .put(MachineVarUsage, WORKER, { spec: { usedPercent } })
+      .wait(RolloutReason.UpgradeSuspected(WORKER, "the new extension", "web fails"))
+      .explain();
+  const [full, suspicion] = await explainWith(100);
+  deepStrictEqual([full?.code, suspicion?.causedBy], [code, code]);
+  match(full?.command ?? "", /^batuta ctl talosconfig prod &&\ntalosctl --nodes worker-1 /);
+  deepStrictEqual((await explainWith(90)).map(({ causedBy }) => causedBy), ["", ""]);
 });

@@ -42,9 +42,11 @@ import {
   findingOf,
   findingOfDns,
   findingOfDownWorkloads,
+  findingOfHeldCommit,
   findingOfQuorum,
   findingOfRestore,
 } from "./findings.ts";
+import { ownerFinder } from "../remedies/owner.ts";
 import { incidentOf } from "./incident.ts";
 import { causesOf } from "./problems.ts";
 import { describeResource } from "./render.ts";
@@ -74,7 +76,11 @@ export function createReader(
   const findMachine = machineFinder(state, visible, nowMs);
   const findIncident = (machine: Row) => incidentOf(state, visible, machine);
   const findDeclined = declinedFinder(runtime, visible);
-  return { ...visible, controllers, nowMs, findMachine, findIncident, findDeclined };
+  const findOwner = ownerFinder(state, visible, nowMs);
+  return {
+    ...visible,
+    ...{ controllers, nowMs, findMachine, findIncident, findDeclined, findOwner },
+  };
 }
 
 /** Explains resources one after another, without repeating a resource. */
@@ -113,10 +119,11 @@ export class Explainer {
     const rows = type === Cluster.type
       ? listAffected(reader, id).map(reader.findMachine)
       : [machine];
-    return rows.flatMap((row) => explainLasting(reader, row));
+    const held = type === Cluster.type ? this.#ofCluster(id, findingOfHeldCommit) : [];
+    return [...held, ...rows.flatMap((row) => explainLasting(reader, row))];
   }
 
-  /** Has no lasting problems, because they stop no operation. */
+  /** Has no lasting problems and no held commit, because they stop no operation. */
   async explain(ref: Ref): Promise<Explanation> {
     const stored = this.#reader.look(ref);
     if (typeof stored !== "string" && ref.type === ConfigPatch.type) {

@@ -40,6 +40,8 @@ export interface Finding {
   readonly cutsOff?: ReadonlySet<string>;
   /** A lasting problem that is the likely cause if its machine is not ready. */
   readonly explainsUnreadiness?: boolean;
+  /** It says why the git source of its cluster does not apply a commit. */
+  readonly isHeldCommit?: boolean;
   readonly cluster?: string | undefined;
   readonly sinceMs?: number | undefined;
   readonly wait?: ControllerWaitSpec | undefined;

@@ -5,13 +5,15 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { parseMachineId } from "../../../lib/base/ids.ts";
 import { type Reason, subjectsOf } from "../../../lib/base/reason.ts";
-import { shellWord } from "../../../lib/base/shell.ts";
+import { sh, shellWord } from "../../../lib/base/shell.ts";
 import type { ControllerWaitSpec } from "../../../proto/gen/batuta/engine_pb.ts";
 import { MachineFlag, MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import { generalMessage, withHostNames } from "../../../resources/machine/host_names.ts";
 import { HEALTH_CONTROLLER, reasonOfWait } from "../../../resources/machine/machine_state.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { type FindMachine, isConnected, isControlPlaneChanging, type Row } from "../fleet/row.ts";
+import type { ClusterOwner } from "../remedies/owner.ts";
+import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import type { Finding } from "./explanation.ts";
 import { writtenMs } from "../../../lib/cosi/resource.ts";
 import { peekResource, selectionOf, type StateView } from "../../../lib/cosi/typed.ts";
@@ -53,6 +55,7 @@ import { REPLICA_START_MS } from "../../../controllers/safety/timers.ts";
 /** What the finding of a wait depends on. */
 export interface FindingReader extends StateView {
   readonly findMachine: FindMachine;
+  readonly findOwner: (cluster: string) => ClusterOwner | undefined;
   readonly nowMs: number;
 }
 
@@ -214,4 +217,19 @@ export function findingOfDownWorkloads(
   );
   const sinceMs = Math.min(...down.map(({ sinceMs }) => sinceMs));
   return { ...findingOf(reader.findMachine, cluster, reason), cluster, sinceMs };
+}
+
+/** The finding for a commit that is not applied to a cluster. Only its source has a wait for that. */
+export function findingOfHeldCommit(reader: FindingReader, cluster: string): Finding | undefined {
+  const held = reader.findOwner(cluster)?.held;
+  if (held === undefined) return undefined;
+  const { source, commit, code, risks, handChange } = held;
+  const ofWipes = handChange
+    ? "it would wipe machines that were added by hand"
+    : "it deletes data or wipes machines";
+  // The errors of a refusal may quote a patch, which not every reader of the cluster may see.
+  const cause = held.confirmation ? ofWipes : risks.map(({ message }) => message).join("; ") ||
+    `an Admin sees why with "${sh`batuta ctl source status ${source}`}"`;
+  const reason = storedReason(code, `commit ${commit} of git source ${source} is held: ${cause}`);
+  return { ...findingOf(reader.findMachine, cluster, reason), cluster, isHeldCommit: true };
 }

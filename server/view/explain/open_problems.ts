@@ -34,6 +34,7 @@ import {
   findingOfWait,
   type FindingReader,
 } from "./findings.ts";
+import { findOwner } from "../remedies/owner.ts";
 import { listLeadingCauses } from "./diagnosis.ts";
 import type { Cause } from "./explanation.ts";
 import { isFault, isSummary, rank } from "./problems.ts";
@@ -210,6 +211,7 @@ function readerIn({ state, rows, nowMs }: Facts, cluster: string): FindingReader
     peek: (ref) => state.peek(ref),
     snapshot: (...query) => state.snapshot(...query),
     findMachine: finderIn(rows, cluster),
+    findOwner: (id) => findOwner(state, id, nowMs),
     nowMs,
   };
 }

@@ -14,6 +14,7 @@ import { type Feed, type Subscription, UpdateThrottle } from "../subscription.ts
 import { listOpenProblems } from "./open_problems.ts";
 import { diagnose } from "./diagnosis.ts";
 import { machineFinder } from "../fleet/row.ts";
+import { ownerFinder } from "../remedies/owner.ts";
 import { renderProblems } from "./render.ts";
 
 const MAX_PROBLEMS = 200;
@@ -39,7 +40,13 @@ export function problemsFeed(
       const nowMs = clock.nowMs();
       const all = await listOpenProblems(state, lease, nowMs);
       const visible = createFilteredView(authorizer, state, caller);
-      const reader = { ...visible, findMachine: machineFinder(state, visible, nowMs), nowMs };
+      const findMachine = machineFinder(state, visible, nowMs);
+      const reader = {
+        ...visible,
+        findMachine,
+        findOwner: ownerFinder(state, visible, nowMs),
+        nowMs,
+      };
       const readable = all.filter(({ source }) => visible.has(source));
       const value = await diagnose(reader, readable, MAX_PROBLEMS);
       // The text has ages, which alone are no reason for an update.

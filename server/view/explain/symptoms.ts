@@ -12,6 +12,7 @@ import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
+import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { JoinReason } from "../../../resources/reasons/join.ts";
 import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
 import { LastingReason } from "../../../resources/reasons/lasting.ts";
@@ -108,6 +109,18 @@ const NEEDS_BACKUP_LOCATION = codesOf(
   BackupReason.BackupLocationUnavailable,
   BackupReason.EtcdBackupFailed,
   BackupReason.ServerBackupFailed,
+);
+
+/** These follow from a commit that is held. */
+const REVERTS = codesOf(GitSourceReason.GitUpgradeReverted, GitSourceReason.GitChangeReverted);
+
+/** These blame a change only for its time, which says less than a full disk. */
+const SUSPICIONS = codesOf(RolloutReason.PatchSuspected, RolloutReason.UpgradeSuspected);
+
+const NO_ANSWER = codesOf(
+  MachineReason.TalosAPIUnreachable,
+  MachineReason.MachineNotReady,
+  EngineReason.TargetStillUnreachable,
 );
 
 const UNREADINESS = codesOf(MachineReason.MachineNotReady, MachineReason.MachineUnhealthy);
@@ -209,6 +222,12 @@ function findCause(finding: Cause, candidates: Candidates): Cause | undefined {
   if (isOverdue(finding.reason)) return findStall(finding, candidates.all);
   const lasting = UNREADINESS.has(code) ? candidates.lasting.get(ref.id) : undefined;
   if (lasting !== undefined) return lasting;
+  if (REVERTS.has(code)) return candidates.all.find(({ isHeldCommit }) => isHeldCommit);
+  if (SUSPICIONS.has(code)) {
+    return candidates.ofMachines.get(LastingReason.VarFillingUp.code)?.find((full) =>
+      full.explainsUnreadiness && [ref, ...named].some(({ id }) => id === full.ref.id)
+    );
+  }
   const quorumLoss = byCode.get(EtcdReason.EtcdQuorumLost.code);
   if (quorumLoss !== undefined && followsFromQuorumLoss(finding)) return quorumLoss;
   const lost = byCode.get(ServerReason.ClusterUnreachable.code);
@@ -216,7 +235,9 @@ function findCause(finding: Cause, candidates: Candidates): Cause | undefined {
   const drift = candidates.drifts.get(ref.id);
   if (drift !== undefined && followsFromDrift(finding, drift)) return drift;
   if (NEEDS_ETCD.has(code)) return byCode.get(EtcdReason.EtcdNoSpace.code);
-  if (WAITS_FOR_CONTROL_PLANE.has(code)) return ofControlPlane;
+  if (WAITS_FOR_CONTROL_PLANE.has(code)) {
+    return ofControlPlane ?? findSilentControlPlane(finding, candidates);
+  }
   const own = byMachine.get(ref.id);
   const awaited = (named.length > 0 ? named : [ref]).flatMap(({ id }) => byMachine.get(id) ?? []);
   if (WAITS_FOR_MACHINE.has(code)) return awaited[0];
@@ -230,6 +251,14 @@ function findCause(finding: Cause, candidates: Candidates): Cause | undefined {
   if (own !== undefined && own.reason.code !== code && !isRollback(own)) return own;
   const restore = byCode.get(BackupReason.EtcdRestoredWithoutMachines.code);
   return restore?.named?.some(({ id }) => id === ref.id) ? restore : undefined;
+}
+
+/** The machine that waits for the quorum is healthy, and must not lead while another one does not answer. */
+function findSilentControlPlane({ reason, ref }: Cause, { all }: Candidates): Cause | undefined {
+  if (reason.code !== EtcdReason.EtcdQuorumAtRisk.code) return undefined;
+  return all.find(({ machine, reason: { code } }) =>
+    machine && machine.id !== ref.id && isControlPlane(machine) && NO_ANSWER.has(code)
+  );
 }
 
 function followsFromQuorumLoss({ reason, machine, named = [] }: Cause): boolean {

@@ -33,6 +33,7 @@ import {
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
 import type { FilteredView } from "../filtered_view.ts";
 import type { FindMachine, Row } from "../fleet/row.ts";
+import type { ClusterOwner } from "../remedies/owner.ts";
 import type { FindDeclined } from "./declined.ts";
 import type { Explanation } from "./explanation.ts";
 import { findingOf, findingOfWait } from "./findings.ts";
@@ -44,6 +45,7 @@ import { failingComponentOf } from "./incident.ts";
 /** Reads the state at one time, with one caller's permissions. */
 export interface ExplainReader extends FilteredView {
   readonly findMachine: FindMachine;
+  readonly findOwner: (cluster: string) => ClusterOwner | undefined;
   readonly findIncident: (machine: Row) => Incident | undefined;
   readonly findDeclined: FindDeclined;
   readonly controllers: ReadonlyMap<string, ControllerSpec>;

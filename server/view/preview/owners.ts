@@ -18,7 +18,16 @@ import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_s
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
 import { findSourcePause, GitSource } from "../../../resources/git_sources/git_source.ts";
 import { delegateOf, GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import {
+  ANNOTATION_CLUSTER_LOCKED,
+  ANNOTATION_MACHINE_LOCKED,
+  LABEL_CLUSTER,
+} from "../../../resources/labels.ts";
+import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
+import { ClusterTemplateRecord } from "../../../resources/cluster/handover.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import { isServerAnnotation } from "../../../resources/templates/record.ts";
 import { hasSameMinors } from "../../../resources/release/channel.ts";
 import { ownsCluster, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { isSameVersions } from "../../../resources/talos/upgrade_path.ts";
@@ -36,6 +45,12 @@ const CONSEQUENCES: Readonly<Record<Owner["kind"], (name: string) => string>> = 
   "release channel": () => "it continues with the patch releases of the new versions",
   autoscaler: () => "it may change the size again; set its limits instead",
 };
+
+const KEPT_ANNOTATIONS: readonly string[] = [
+  ANNOTATION_CLUSTER_LOCKED,
+  ANNOTATION_MACHINE_LOCKED,
+  ...Object.values(SETTINGS).map(({ key }) => key),
+].filter(isServerAnnotation);
 
 /** The part of a resource that a change touches, and its owner. */
 function touchedBy(
@@ -78,7 +93,22 @@ function touchedBy(
       return ["a size", sizeOwnerOf(set)];
     }
   }
-  return ["a resource", resourceOwnerOf(stored.metadata)];
+  const owner = resourceOwnerOf(stored.metadata);
+  const isKept = owner?.kind === "git source" && draft && isKeptBySync(state, stored, draft);
+  return isKept ? [] : ["a resource", owner];
+}
+
+/** Whether a change is only of locks and settings that the template does not have. */
+function isKeptBySync(state: StateView, stored: RawResource, draft: ResourceDraft): boolean {
+  const { type, id, labels, annotations } = stored.metadata;
+  const changed = Object.keys({ ...annotations, ...draft.metadata.annotations })
+    .filter((key) => annotations[key] !== draft.metadata.annotations[key]);
+  const cluster = type === Cluster.type ? id : labels[LABEL_CLUSTER] ?? "";
+  const listed = peekResource(state, ClusterTemplateRecord, cluster)?.spec.entries
+    .find((each) => each.type === type && each.id === id)?.annotations ?? [];
+  return changed.length > 0 &&
+    changed.every((key) => KEPT_ANNOTATIONS.includes(key) && !listed.includes(key)) &&
+    hasSameContent(stored, { ...draft, metadata: { ...draft.metadata, annotations } });
 }
 
 /**

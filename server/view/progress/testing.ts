@@ -118,7 +118,12 @@ export function factsOf(
   const state = viewOf(resources.map(rawOf));
   return {
     state,
-    reader: { ...state, findMachine: () => undefined, nowMs: 10_000_000 },
+    reader: {
+      ...state,
+      findMachine: () => undefined,
+      findOwner: () => undefined,
+      nowMs: 10_000_000,
+    },
     mayRead: () => true,
     readable: (changes) => changes,
     rollouts: readRollouts(state, "prod"),

@@ -48,6 +48,7 @@ import {
 import { bootFromDisk, reinstall } from "./lost_config.ts";
 import { alignVersions, repairRegistry, retryUpgrade } from "./versions.ts";
 import { pinHostname } from "./renamed_node.ts";
+import { approveCommit, correctCommit } from "./held_commits.ts";
 import { relieveNode } from "./node_pressure.ts";
 import { skipFailedClusters, undoStagedUpgrade } from "./staged_upgrades.ts";
 import { adviseOverdue } from "./overdue.ts";
@@ -231,6 +232,8 @@ export function createAdvisors(
     repairAfterGate: adviseFailedGate,
     cancelReboots,
     approveRisks,
+    correctCommit,
+    approveCommit,
     endOverdue: adviseOverdue,
     liftHold: (situation) => liftHold(situation, list),
     resumeRollouts,

@@ -11,10 +11,8 @@ import {
   type RolloutSpec,
   RolloutSpec_Outcome as Outcome,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
-import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
-import { managerOf } from "../../../resources/git_sources/managed.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import {
   commandRemedy,
@@ -34,12 +32,17 @@ import {
   listSuspectRollouts,
   listWaitingRollouts,
 } from "./suspect_changes.ts";
+import { approveCommit } from "./held_commits.ts";
+import { describeEdit, Edit } from "./owner.ts";
 import { isConnected } from "../fleet/row.ts";
 import { MAX_COMMANDS, type Situation } from "./situation.ts";
-import { instantMs } from "../../../lib/cosi/resource.ts";
+import { managerOf } from "../../../resources/git_sources/managed.ts";
+import { instantMs, refOf } from "../../../lib/cosi/resource.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { lossOfRisk } from "../../../resources/reasons/risk_losses.ts";
 import type { DeclaredRemedy } from "../../../resources/reasons/advice.ts";
+
+type Change = NonNullable<RolloutSpec["change"]>;
 
 /** The changes that can be undone, by their names in a sentence and in a command. */
 const UNDOABLE: Partial<Record<Kind, { readonly noun: string; readonly word?: string }>> = {
@@ -62,7 +65,40 @@ function listRollouts({ reader, cluster }: Situation): RolloutSpec[] {
     .sort((a, b) => instantMs(b.started) - instantMs(a.started));
 }
 
-function undo({ cluster }: Situation, rollouts: readonly RolloutSpec[]): Remedy[] {
+/** A source that has taken a change over since its start would write it again. */
+function findManager(
+  { reader, cluster }: Situation,
+  { kind, subject }: Change,
+): string | undefined {
+  const owner = reader.findOwner(cluster);
+  if (!owner?.isApplying) return undefined;
+  if (UNDOABLE[kind]?.word !== undefined) return owner.manager;
+  const patch = kind === Kind.PATCH ? reader.peek(refOf(ConfigPatch, subject)) : undefined;
+  return patch && managerOf(patch.metadata);
+}
+
+/** The edit that takes a change back, or the approval of the held commit that has it. */
+function revert(situation: Situation, change: Change, text: string, loss: Loss): Remedy[] {
+  const owner = situation.reader.findOwner(situation.cluster);
+  const { talos, kubernetes, patches = [], hasImage } = owner?.reverted ?? {};
+  const isCommitted = change.kind === Kind.PATCH
+    ? patches.includes(change.subject)
+    : change.kind === Kind.IMAGE
+    ? hasImage
+    : change.revision === (change.kind === Kind.TALOS ? talos : kubernetes);
+  const approvals = isCommitted ? approveCommit(situation) : [];
+  if (approvals.length > 0) return approvals;
+  const [field, earlier] = [UNDOABLE[change.kind]?.word, findLastVersion(situation, change.kind)];
+  const edit = !owner?.file
+    ? ""
+    : field && earlier && earlier !== change.revision
+    ? ` ${describeEdit(owner, Edit.version(field, earlier))}`
+    : ` The cluster's template is ${owner.file}.`;
+  return [manualRemedy(text + edit, "revertCommit", loss)];
+}
+
+function undo(situation: Situation, rollouts: readonly RolloutSpec[]): Remedy[] {
+  const { cluster } = situation;
   return rollouts.flatMap(({ id, change, cause }) => {
     const names = change && UNDOABLE[change.kind];
     if (change === undefined || names === undefined) return [];
@@ -72,8 +108,9 @@ function undo({ cluster }: Situation, rollouts: readonly RolloutSpec[]): Remedy[
     const reboots = change.kind === Kind.TALOS || change.kind === Kind.IMAGE;
     const loses = `that change, on every machine${reboots ? REBOOTS : ""}`;
     const loss: Loss = { loss: "change", loses };
-    return cause?.manager
-      ? manualRemedy(`Revert ${noun} in ${cause.manager}.`, "revertCommit", loss)
+    const manager = cause?.manager || findManager(situation, change);
+    return manager
+      ? revert(situation, change, `Revert ${noun} in ${manager}.`, loss)
       : commandRemedy(`Undo ${noun}.`, ["rollout", "undo", `${cluster}/${names.word ?? id}`], loss);
   }).slice(0, MAX_COMMANDS);
 }
@@ -158,15 +195,9 @@ export function undoFinishedUpgrade(situation: Situation): Remedy[] {
   const backup = minors > 0 ? " Back up etcd first, because it may be downgraded too." : "";
   const loses = `the upgrade, on every machine${kind === Kind.TALOS ? REBOOTS : ""}`;
   const loss: Loss = { loss: "change", loses };
-  // A git source refuses the command, and another tool would undo it.
-  const manager = managerOf(
-    peekResource(reader, Cluster, cluster)?.metadata ?? { annotations: {} },
-  );
-  const place = manager ? ` in ${manager}` : "";
-  const text =
-    `Return to ${product} ${earlier}${place}, if the upgrade is the cause.${check}${backup}`;
+  const text = `Return to ${product} ${earlier}, if the upgrade is the cause.${check}${backup}`;
   const args = ["cluster", "upgrade", cluster, `--${product.toLowerCase()}`, earlier];
-  return [manager ? manualRemedy(text, "revertCommit", loss) : commandRemedy(text, args, loss)];
+  return [commandRemedy(text, args, loss)];
 }
 
 /** Undoes the rollouts with these keys. */
@@ -177,14 +208,15 @@ export function undoByKeys(situation: Situation, keys: readonly string[]): Remed
   );
 }
 
-/** Whether a change returns to the last version that the whole cluster ran, from which no undo leads on. */
-function isRollback(
-  { reader, cluster }: Situation,
-  { kind, revision }: NonNullable<RolloutSpec["change"]>,
-): boolean {
+/** The last version that the whole cluster ran, for an upgrade. */
+function findLastVersion({ reader, cluster }: Situation, kind: Kind): string | undefined {
   const type = kind === Kind.TALOS ? TalosUpgradeStatus : KubernetesUpgradeStatus;
-  return UNDOABLE[kind]?.word !== undefined &&
-    peekResource(reader, type, cluster)?.spec.lastUpgradeVersion === revision;
+  return UNDOABLE[kind]?.word && peekResource(reader, type, cluster)?.spec.lastUpgradeVersion;
+}
+
+/** No undo leads on from a return to the last version. */
+function isRollback(situation: Situation, { kind, revision }: Change): boolean {
+  return findLastVersion(situation, kind) === revision;
 }
 
 /** Undoes the unfinished rollouts of some kinds. */

@@ -25,6 +25,7 @@ import { findQuorumLoss } from "../fleet/quorum.ts";
 import { isConnected, type Row } from "../fleet/row.ts";
 import { checkSilent, powerCycle, powerOn } from "./machines.ts";
 import { replaceMachines } from "./membership.ts";
+import { describeOwnedRemoval } from "./owner.ts";
 import { namesOf, type Situation } from "./situation.ts";
 import {
   EtcdBackupStoreStatus,
@@ -122,13 +123,20 @@ export function removeCorrupt({ reader, cluster }: Situation): Remedy[] {
     return [manualRemedy(description, "manual", NO_LOSS)];
   }
   const names = namesOf(...machines);
-  const commands = machines.flatMap((
-    { id },
-  ) => [ctl("machine", "wipe", id, "--no-wait"), ctl("machine", "release", id)]).map((command) =>
-    `\`${command}\``
+  const edit = describeOwnedRemoval(
+    reader,
+    reader.findOwner(cluster),
+    machines.map(({ id }) => id),
   );
+  const commands = machines.flatMap(({ id }) => [
+    ...edit ? [] : [ctl("machine", "wipe", id, "--no-wait")],
+    ctl("machine", "release", id),
+  ]).map((command) => `\`${command}\``);
+  const first = edit ? `. ${edit} Approve that commit, and run` : ":";
   const description =
-    `Remove ${names} without a drain, which the alarm would block: ${commands.join(", then ")}. ` +
+    `Remove ${names} without a drain, which the alarm would block${first} ${
+      commands.join(", then ")
+    }. ` +
     `Then ${disarm}, and check the disk and memory of ${names}.`;
   const loses = `the local volumes of ${names}, whose pods stop without a drain`;
   return [manualRemedy(description, "manual", { loss: "disk", loses }, machines)];

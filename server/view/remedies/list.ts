@@ -2,6 +2,7 @@
 
 /** Fits the remedies that a reason code declares to the state of a cluster. @module */
 
+import { ctl } from "../../../lib/base/shell.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { JoinRefusal } from "../../../resources/link/admission.ts";
 import {
@@ -15,6 +16,7 @@ import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade
 import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { createAdvisors } from "./advisors.ts";
 import { behindLock } from "./guards.ts";
+import { forOwner } from "./owned_changes.ts";
 import { namesOf, type Situation } from "./situation.ts";
 
 const ADVISORS = createAdvisors(listRemedies);
@@ -29,7 +31,18 @@ export async function listRemedies(situation: Situation): Promise<Remedy[]> {
     });
     remedies.push(...remedies.length === 0 ? ofDeadline : ofDeadline.filter(isSpecific));
   }
-  return remedies.length === 0 ? [] : orderByLoss(behindLock(situation, orderByLoss(remedies)));
+  if (remedies.length === 0) return [];
+  const possible = await forOwner(situation, behindLock(situation, orderByLoss(remedies)));
+  return orderByLoss(possible).map((remedy) => withTalosconfig(situation, remedy));
+}
+
+/** A user who has only logged in has no context for `talosctl`. */
+function withTalosconfig({ cluster }: Situation, remedy: Remedy): Remedy {
+  const { command, description } = remedy;
+  const setUp = ctl("talosconfig", ...cluster === "" ? [] : [cluster]);
+  if (command.startsWith("talosctl ")) return { ...remedy, command: `${setUp} &&\n${command}` };
+  if (!description.includes("`talosctl ") || description.includes(setUp)) return remedy;
+  return { ...remedy, description: `${description} \`${setUp}\` sets up talosctl.` };
 }
 
 async function fit(situation: Situation): Promise<Remedy[]> {

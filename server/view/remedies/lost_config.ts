@@ -16,6 +16,7 @@ import type { DeclaredRemedy } from "../../../resources/reasons/advice.ts";
 import { manualRemedy, NO_LOSS, type Remedy } from "../../../resources/reasons/remedy.ts";
 import { hasQuorumWithout } from "../fleet/quorum.ts";
 import type { Row } from "../fleet/row.ts";
+import { describeOwnedRemoval } from "./owner.ts";
 import { MAX_COMMANDS, namesOf, type Situation } from "./situation.ts";
 
 type Disks = NonNullable<Resource<typeof MachineStatus>["spec"]["hardware"]>["blockdevices"];
@@ -57,8 +58,12 @@ export function reinstall(situation: Situation): Remedy[] {
     const name = namesOf(machine);
     const remove = ctl("machine", "wipe", id);
     const add = ctl("cluster", "scale", cluster, "--set", set, "--add", id);
-    const description = `Install ${name} again, because no disk has its configuration: ` +
-      `\`${remove}\`, then \`${add}\`. If its system disk is only disconnected, reconnect that instead.`;
+    const edit = describeOwnedRemoval(reader, reader.findOwner(cluster), [id]);
+    const steps = edit
+      ? `. ${edit} Approve that commit, and list the machine again when it has left`
+      : `: \`${remove}\`, then \`${add}\``;
+    const description = `Install ${name} again, because no disk has its configuration${steps}. ` +
+      `If its system disk is only disconnected, reconnect that instead.`;
     const loses =
       `the local volumes of ${name}, and the content of the install disk that the plan names`;
     return manualRemedy(description, "manual", { loss: "disk", loses }, [machine]);

@@ -67,7 +67,7 @@ function isSuccessor({ reader }: Situation, { annotations }: Metadata): boolean 
   return old?.phase === "running" && ANNOTATION_REPLACE in old.annotations;
 }
 
-async function listSpares({ reader }: Situation): Promise<Row[]> {
+export async function listSpares({ reader }: Situation): Promise<Row[]> {
   const spares: Row[] = [];
   const available = reader.snapshot(MachineStatus, selectionOf({ [LABEL_AVAILABLE]: "" }));
   for (const { metadata: { id } } of available.slice(0, MAX_CANDIDATES)) {

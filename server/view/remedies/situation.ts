@@ -8,12 +8,17 @@ import type { StateView } from "../../../lib/cosi/typed.ts";
 import { withHostNames } from "../../../resources/machine/host_names.ts";
 import type { Remedy } from "../../../resources/reasons/remedy.ts";
 import type { FindMachine, Row } from "../fleet/row.ts";
+import type { ClusterOwner } from "./owner.ts";
 import type { DeclaredRemedy } from "../../../resources/reasons/advice.ts";
 
 /** One problem in one cluster. */
 export interface Situation {
   /** The state as the caller may read it. */
-  readonly reader: StateView & { readonly findMachine: FindMachine; readonly nowMs: number };
+  readonly reader: StateView & {
+    readonly findMachine: FindMachine;
+    readonly findOwner: (cluster: string) => ClusterOwner | undefined;
+    readonly nowMs: number;
+  };
   readonly code: string;
   /** Empty if the problem belongs to no cluster. */
   readonly cluster: string;

@@ -25,6 +25,7 @@ async function stepsAfterStop(change: { reverts?: string; gitSource?: string }):
       peek: ({ type }) => type === StagedUpgrade.type ? stored : undefined,
       snapshot: () => [],
       findMachine: () => undefined,
+      findOwner: () => undefined,
       nowMs: 0,
     },
     code: "StagedUpgradeStopped",

@@ -7,15 +7,12 @@ import { riskIdOf } from "../../../controllers/safety/risk_decision.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { isLowerVersion } from "../../../lib/lang/version.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
-import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { managerOf } from "../../../resources/git_sources/managed.ts";
 import { ImagePullStatus } from "../../../resources/kubernetes/upgrade.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import type { DeclaredRemedy } from "../../../resources/reasons/advice.ts";
 import { MAY_FAIL_AGAIN } from "../../../resources/reasons/losses.ts";
 import {
   commandRemedy,
-  type Loss,
   manualRemedy,
   NO_LOSS,
   type Remedy,
@@ -36,7 +33,7 @@ function findExternal({ reader, machines }: Situation) {
 
 /** Follows the upgrade of another tool if its machine works, and otherwise takes it back. */
 export function alignVersions(situation: Situation): Remedy[] {
-  const { reader, cluster, machines } = situation;
+  const { cluster, machines } = situation;
   const external = findExternal(situation);
   if (external === undefined) return [];
   const { machine, running, wanted } = external;
@@ -52,18 +49,12 @@ export function alignVersions(situation: Situation): Remedy[] {
     [machine],
   );
   if (!machines.every(isReady)) return [goBack];
-  const metadata = peekResource(reader, Cluster, cluster)?.metadata;
-  const manager = metadata && managerOf(metadata);
-  const description = `Upgrade the cluster to Talos ${running} too${
-    manager ? `, in ${manager}` : ""
-  }.`;
-  const loss: Loss = { loss: "availability", loses: "each other machine in turn, for one reboot" };
-  return [
-    manager
-      ? manualRemedy(description, "manual", loss)
-      : commandRemedy(description, ["cluster", "upgrade", cluster, "--talos", running], loss),
-    goBack,
-  ];
+  const follow = commandRemedy(
+    `Upgrade the cluster to Talos ${running} too.`,
+    ["cluster", "upgrade", cluster, "--talos", running],
+    { loss: "availability", loses: "each other machine in turn, for one reboot" },
+  );
+  return [follow, goBack];
 }
 
 /** Repeats a failed upgrade. After that of another tool, this would be a downgrade. */

@@ -13,7 +13,9 @@ async function patchUrgently(fixture: Fixture): Promise<void> {
   fixture.requireInTheEnd("has the urgent patch", ({ config }) => config?.settings.sysctl === 1);
 }
 
-drill("bad patch: it was rolled back", (fixture) => fixture.patch("tuning", BAD_KUBELET));
+drill("bad patch: it was rolled back", (fixture) => fixture.patch("tuning", BAD_KUBELET), {
+  isRequiredInGit: true,
+});
 
 fullDrill("bad patch: it breaks an API server", async (fixture) => {
   await fixture.patch(
@@ -45,6 +47,7 @@ fullDrill("bad patch: the server restarts, and another worker is off", async (fi
 fullDrill(
   "bad patch: it is staged for the fleet",
   (fixture) => fixture.ctl("fleet patch tuning --cluster one --file FILE --no-wait", BAD_KUBELET),
+  { keepsTemplate: true },
 );
 
 fullDrill("a staged patch was paused and forgotten", async (fixture) => {
@@ -55,7 +58,7 @@ fullDrill("a staged patch was paused and forgotten", async (fixture) => {
   await fixture.nextCall("configure");
   await fixture.ctl("rollout pause fleet/cve");
   fixture.requireInTheEnd("has the patch", ({ config }) => config?.settings.sysctl === 1);
-});
+}, { keepsTemplate: true });
 
 fullDrill("an urgent patch and an upgrade wait for a window", async (fixture) => {
   await fixture.ctl("cluster window create one --cron '0 2 * * 0' --for 4h");

@@ -2,6 +2,7 @@
 
 /** Runs a drill: the operator reads only `explain`, does what it says first, and repeats. @module */
 
+import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import type { Remedy } from "../../../resources/reasons/remedy.ts";
 import { splitWords } from "../../../soulstack/hosts/ini.ts";
 import { MINUTE_MS } from "../world/site.ts";
@@ -30,6 +31,10 @@ export interface DrillOptions extends FixtureOptions {
   readonly inManual?: string;
   /** The incident must end within this many steps; 3 by default. */
   readonly maxSteps?: number;
+  /** Its repetition in git is part of the required run, and not only of the tier `full`. */
+  readonly isRequiredInGit?: boolean;
+  /** In git, the staging is not committed, because no template would have it. */
+  readonly keepsTemplate?: boolean;
 }
 
 /** Causes an incident. */
@@ -42,20 +47,64 @@ const READ_EVERY_MINUTES = 3;
 const STUCK_MS = 20 * MINUTE_MS;
 const ENDLESS_MS = 90 * MINUTE_MS;
 
-/** Declares a drill as a test. */
+/** In git, one command may become an edit, its approval, and the release of a dead machine. */
+const GIT_STEPS = 3;
+
+/** Declares a drill as a test. If it ends by a command, it is repeated on a cluster that git manages. */
 export function drill(
   name: string,
   stage: Staging,
-  { inManual, maxSteps, ...options }: DrillOptions = {},
+  { inManual, maxSteps = MAX_STEPS, isRequiredInGit, keepsTemplate = false, ...options }:
+    DrillOptions = {},
 ): void {
-  Deno.test(name, async () => {
-    await using fixture = await startFixture(options);
-    await stage(fixture);
-    const steps = await followAdvice(fixture, maxSteps);
-    if (inManual !== undefined) expectInManual(fixture, inManual);
-    if (Deno.env.has("BATUTA_TIMELINE")) console.log(fixture.site.timeline);
-    console.log(steps.map((step, at) => `${at + 1}. ${step}`).join("\n"));
+  Deno.test(name, async (t) => {
+    let hasCommand = false;
+    {
+      await using fixture = await startFixture(options);
+      await stage(fixture);
+      const steps = await followAdvice(fixture, maxSteps);
+      if (inManual !== undefined) expectInManual(fixture, inManual);
+      report(fixture, steps);
+      hasCommand = steps.some((step) => step.startsWith("batuta ctl "));
+    }
+    if (!hasCommand || !WITH_FULL_TIER && !isRequiredInGit) return;
+    await t.step("in git", async () => {
+      await using fixture = await stageInGit(stage, options, keepsTemplate);
+      report(fixture, await followAdvice(fixture, GIT_STEPS * maxSteps));
+      const { code, message } = fixture.world.get(GitSourceStatus, "fleet").spec;
+      fixture.site.expect(`the source is in sync: ${message}`, code === "");
+    });
   });
+}
+
+function report({ site }: Fixture, steps: readonly string[]): void {
+  if (Deno.env.has("BATUTA_TIMELINE")) console.log(site.timeline);
+  console.log(steps.map((step, at) => `${at + 1}. ${step}`).join("\n"));
+}
+
+/**
+ * Git gets the cluster as the staging has left it. If a lock or a restore refuses that, git has the
+ * cluster first, and its source is paused during the staging.
+ */
+async function stageInGit(
+  stage: Staging,
+  options: FixtureOptions,
+  keepsTemplate: boolean,
+): Promise<Fixture> {
+  for (const isFirst of keepsTemplate ? [true] : [false, true]) {
+    await using cleanup = new AsyncDisposableStack();
+    const fixture = cleanup.use(await startFixture(options));
+    const { repository } = fixture;
+    if (isFirst && await repository.adopt()) await fixture.ctl("rollout pause source/fleet");
+    await stage(fixture);
+    if (isFirst) {
+      if (!keepsTemplate) await repository.export();
+      await fixture.ctl("rollout resume source/fleet");
+    } else if (!await repository.adopt()) continue;
+    cleanup.move();
+    return fixture;
+  }
+  throw new Error("Git does not manage the cluster");
 }
 
 /** A drill of the tier `full`: a variant of an incident that the required run has. */
@@ -114,7 +163,13 @@ async function followFirstPossible(
       await runCommand(fixture, remedy);
       return remedy.command;
     }
-    if (takeManualStep(fixture, remedy.action, remedy.machines)) {
+    if (["commitEdit", "revertCommit"].includes(remedy.action)) {
+      if (fixture.repository.follow(remedy.description)) {
+        acceptLoss(fixture, remedy);
+        fixture.world.command("push", remedy.description);
+        return remedy.description;
+      }
+    } else if (takeManualStep(fixture, remedy.action, remedy.machines)) {
       fixture.world.command("manual step", remedy.description);
       return remedy.description;
     }
@@ -122,17 +177,18 @@ async function followFirstPossible(
   }
 }
 
-/** Runs the command of a remedy, and accepts the loss that it names. */
-export async function runCommand(
-  fixture: Fixture,
-  { command, loss, machines }: Remedy,
-): Promise<void> {
-  const { site, world, losses } = fixture;
+function acceptLoss({ losses }: Fixture, { command, loss, machines }: Remedy): void {
   if (loss === "disk" || loss === "data") { for (const id of machines) losses.erasable.add(id); }
   losses.acceptsDataLoss ||= loss === "data";
   // Skipping a machine or lifting a hold permits no reboot without a drain.
   const isHoldOnly = command.startsWith("batuta ctl rollout ");
   losses.acceptsOutage ||= !isHoldOnly && ["availability", "protection", "data"].includes(loss);
+}
+
+/** Runs the command of a remedy, and accepts the loss that it names. */
+export async function runCommand(fixture: Fixture, remedy: Remedy): Promise<void> {
+  const [{ site, world }, { command, loss }] = [fixture, remedy];
+  acceptLoss(fixture, remedy);
   const protections = readProtections(world);
   const [_batuta, _ctl, ...args] = splitWords(command);
   const { outcome, output } = await fixture.run(args);

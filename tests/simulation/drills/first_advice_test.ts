@@ -127,7 +127,10 @@ Deno.test("etcd raises the alarm CORRUPT", async () => {
   losses.acceptsOutage = true;
   size.controlPlanes--;
   const [advice, protections] = [await fixture.ctl("explain one"), readProtections(world)];
-  for (const [, command = ""] of advice.matchAll(/`batuta ctl (.*?)`/g)) await fixture.ctl(command);
+  match(advice, /`batuta ctl talosconfig one` sets up talosctl/);
+  // The simulated server issues no talosconfig.
+  const commands = advice.matchAll(/`batuta ctl (?!talosconfig)(.*?)`/g);
+  for (const [, command = ""] of commands) await fixture.ctl(command);
   await fixture.wait(3);
   deepStrictEqual([machine.config, listFaults(fixture)], [undefined, [
     "etcd has the alarm CORRUPT",

@@ -6,7 +6,10 @@ import { drill, fullDrill } from "./drill.ts";
 
 drill("a worker is off", (fixture) => fixture.powerOff("worker-2"));
 
-drill("a worker is dead", (fixture) => fixture.kill("worker-2"), { inManual: "Replace worker-2" });
+drill("a worker is dead", (fixture) => fixture.kill("worker-2"), {
+  inManual: "Replace worker-2",
+  isRequiredInGit: true,
+});
 
 fullDrill("a worker is dead, and no machine is free", (fixture) => fixture.kill("worker-2"), {
   spares: 0,

@@ -176,6 +176,8 @@ const MANUAL_STEPS: Readonly<Record<ManualStep, Step>> = {
     await user.upgrade("talos");
     await user.upgrade("kubernetes");
   },
+  // The user works by hand instead, which `explain` offers once the source is paused.
+  commitEdit: ({ user }) => user.suspendSource(true),
   // No fault of this simulation needs these.
   powerOff: decline,
   bootFromDisk: decline,

@@ -21,6 +21,7 @@ import { parseConfig } from "./configs.ts";
 import type { Machine } from "./machine.ts";
 import { BAD_RELEASES, CRASHING, REFUSED, UNHEALTHY } from "./versions.ts";
 import { CLUSTER, JOB, type World } from "./world.ts";
+import { Repository } from "./repository.ts";
 import { Losses } from "./losses.ts";
 
 /** The cluster with which a drill starts. */
@@ -71,6 +72,8 @@ export class Fixture implements AsyncDisposable {
   /** The operator interrupts a command that waits for longer. */
   commandTimeoutMinutes = 5;
   hooks: HookJobs | undefined;
+  /** The user's repository, which manages the cluster once it has adopted it. */
+  readonly repository: Repository = new Repository(this);
   #spares = 0;
 
   constructor(site: RolloutSite, spares: number) {
