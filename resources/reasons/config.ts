@@ -5,7 +5,7 @@
 import { defineReasons } from "../../lib/base/reason.ts";
 import { Fitted } from "./fitted_remedies.ts";
 import { otherwise, step } from "./advice.ts";
-import { IF_REMOVED, IF_UNDONE, INSTALL_DISK } from "./losses.ts";
+import { IF_REMOVED, INSTALL_DISK } from "./losses.ts";
 import { NO_LOSS } from "./remedy.ts";
 
 /** Reasons about machine configurations. */
@@ -18,7 +18,7 @@ export const ConfigReason = defineReasons({
     remedies: [{
       description: "Fix or delete the config patch.",
       command: "batuta ctl patch edit <configpatch>",
-      loss: IF_UNDONE,
+      loss: { loss: "change", loses: "the patch, if you delete it" },
     }, Fitted.undoBlockingPatches],
   },
   InvalidConfig: {

@@ -186,7 +186,7 @@ Deno.test("explain() shows the invalid patch first, for every resource that the 
       `Action required: ${error}`,
       "  Remedy 1:  Fix or delete the config patch.",
       "             batuta ctl patch edit '500 cni'",
-      "             Loses: nothing.",
+      "             Loses: the patch, if you delete it.",
       "  Machine:   node-a",
       "  Reason:    InvalidConfigPatch, for 3m",
       "",

@@ -15,6 +15,7 @@ import {
   onlyCauses,
   remedyLines,
 } from "../../../resources/reasons/problem_text.ts";
+import { isSpecific } from "../../../resources/reasons/remedy.ts";
 import { FeaturesConfig } from "../../../resources/system/server.ts";
 
 const HEADINGS: Readonly<Record<Severity, string>> = {
@@ -76,7 +77,7 @@ function linesOf(problem: Obstacle, nowMs: number, clusters: readonly string[] =
   ];
   const { component, error, patches = [], autoRevert = "" } = problem.incident ?? {};
   const { remedies, symptoms } = problem;
-  const hasUndo = remedies.some(({ loss }) => loss === "change");
+  const hasUndo = remedies.some((remedy) => remedy.loss === "change" && isSpecific(remedy));
   const reverts = patches.map(({ id, change, advice }) =>
     advice || (hasUndo ? "" : sh`batuta ctl rollout undo change/${String(change)} # ${id}`)
   );
