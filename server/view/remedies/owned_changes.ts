@@ -18,6 +18,7 @@ import {
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
+import { findSkipNote } from "../../../resources/maintenance/skips.ts";
 import type { Remedy } from "../../../resources/reasons/remedy.ts";
 import { approveCommit } from "./held_commits.ts";
 import { listSpares } from "./membership.ts";
@@ -56,7 +57,7 @@ function editMember(
   // No template lists the machines of a class, or one that was added by hand.
   if (allocationOf(set) || managerOf(node) === undefined) return undefined;
   const isCommitted = held?.wipedMachines.includes(id);
-  const isSkipped = ANNOTATION_MACHINE_LOCKED in node.annotations;
+  const isSkipped = findSkipNote(node) !== undefined;
   if (verb === "wipe") return { text: Edit.remove(id), isCommitted };
   const successor = verb === "replace" && valueOf(args, "--with");
   return successor ? { text: Edit.replace(id, successor), isCommitted, isSkipped } : undefined;

@@ -4,8 +4,15 @@
 
 import { parseAllDocuments } from "yaml";
 import { commitOf } from "../../../adapters/git/testing_checkout.ts";
-import type { Fixture } from "./fixture.ts";
-import { CLUSTER, setOf } from "./world.ts";
+import type { CtlResult } from "../cli/ctl.ts";
+import { CLUSTER, setOf, type World } from "./world.ts";
+
+/** The parts of a drill's fixture that a repository uses. */
+interface Fixture {
+  readonly world: World;
+  attempt(line: string): Promise<CtlResult>;
+  runQuietly(args: readonly string[]): Promise<CtlResult>;
+}
 
 /** A document of a template. */
 export interface Document {
