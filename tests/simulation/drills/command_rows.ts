@@ -238,6 +238,7 @@ export const FOLLOWED_ELSEWHERE: ReadonlyMap<RegExp, string> = new Map([
   [/^rollout resume \S+ --accept-downtime /, "simulation/rollouts/neglected_cluster_test.ts"],
   [/^rollout approve \w+$/, "simulation/drills/outside_changes_test.ts"],
   [/^rollout approve source\//, "simulation/gitops/held_commits_test.ts"],
+  [/^talosconfig\b/, "manual/lab_test.ts"],
   [/^rollout approve fleet\//, "simulation/gitops/sources_test.ts"],
   [/^cluster (recover|defragment) /, "simulation/drills/etcd_test.ts"],
   [/^cluster readopt \S+$/, "simulation/drills/server_test.ts"],
