@@ -2,7 +2,6 @@
 
 /** Finds the terms of a selector of machines that would select others than the machine filter does. @module */
 
-import type { LabelQuery, LabelTerm } from "../../lib/cosi/state/label_query.ts";
 import { findLiteralSyntax, parseSelector } from "../../lib/cosi/state/label_selector.ts";
 import {
   LABEL_ARCH,
@@ -11,6 +10,9 @@ import {
   LABEL_STORAGE,
   LABEL_TALOS_VERSION,
 } from "../labels.ts";
+
+type LabelQuery = ReturnType<typeof parseSelector>;
+type LabelTerm = LabelQuery["terms"][number];
 
 const FILTER_FIELD = /^(?:name|id|cluster|set|role|state|stage|reason|talos|provider|serial):/i;
 const QUANTITIES = [LABEL_CORES, LABEL_MEM, LABEL_STORAGE];

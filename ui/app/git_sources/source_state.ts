@@ -10,7 +10,7 @@ import {
 } from "../../../proto/gen/batuta/git_source_pb.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
-import type { Tone } from "../../core/parts/badge.tsx";
+import type { MachineState } from "../../core/fleet/row.ts";
 import { adviceOf } from "../../../resources/reasons/declared_remedies.ts";
 
 const { GitAccessDenied, GitAccountMissing, GitHostKeyChanged, GitSecretMissing } = GitSourceReason;
@@ -40,7 +40,7 @@ export function sourceOf(info: GitSourceInfo) {
   const { settings = create(GitSourceSettingsSchema), status = create(GitSourceStatusSpecSchema) } =
     info;
   const reason = findReason(status.code);
-  const [tone, word]: [Tone, string] = info.suspended
+  const [tone, word]: [MachineState, string] = info.suspended
     ? ["offline", "suspended"]
     : status.code === ""
     ? ["running", "synced"]
