@@ -22,6 +22,8 @@ import { installChart } from "./helm_chart.ts";
 import { taintsWaitingNodes } from "./rollout_taint.ts";
 import { hasProgram } from "../support/lab_server.ts";
 import { within } from "../support/server_process.ts";
+import { type Tree, valueAt } from "../../adapters/kubernetes/objects.ts";
+import { listObjects, listPages, watchOnce } from "../../adapters/kubernetes/watch.ts";
 
 const MISSING = [["etcd", "--version"], ["kube-apiserver", "--version"]]
   .filter(([name = "", ...args]) => !hasProgram(name, ...args)).map(([name]) => name);
@@ -66,6 +68,26 @@ async function fill(caller: KubernetesCaller, target: KubernetesTarget): Promise
   const counts = { disruptionsAllowed: 0, currentHealthy: 1, desiredHealthy: 1, expectedPods: 1 };
   const status = { observedGeneration: 1, ...counts };
   await write(caller, target, "PATCH", `${budgets}/keep/status`, { status });
+}
+
+async function readsOnlyMetadata(
+  caller: KubernetesCaller,
+  target: KubernetesTarget,
+): Promise<void> {
+  const path = "/api/v1/namespaces/default/secrets";
+  const { version } = await listObjects(caller, target, `${path}?`);
+  await write(caller, target, "POST", path, { metadata: { name: "db" }, stringData: { a: "b" } });
+  const describe = ({ metadata, data }: Tree): unknown[] => [valueAt(metadata, "name"), data];
+  const isMetadataOnly = true;
+  deepStrictEqual(await listPages(caller, target, { path, isMetadataOnly, read: describe }, {}), [[
+    "db",
+    undefined,
+  ]]);
+  const options = { signal: AbortSignal.timeout(DEADLINE_MS), seconds: 60, isMetadataOnly };
+  const events = watchOnce(caller, target, `${path}?`, version, options);
+  const { done, value } = await events.next();
+  await events.return("");
+  deepStrictEqual(done || describe(value.object), ["db", undefined]);
 }
 
 /**
@@ -185,6 +207,15 @@ Deno.test({
       const [free, kept] = await Promise.all(pods.map((pod) => api.evict(target, pod)));
       strictEqual(free?.kind, "evicted");
       deepStrictEqual(kept?.kind === "blocked" && kept.budget, "keep");
+      for (const pod of pods) await api.evict(target, pod, { ignoresBudgets: true });
+      deepStrictEqual((await api.listPods(target, "one")).map((pod) => pod.isTerminating), [
+        true,
+        true,
+      ]);
+      await t.step(
+        "Secrets are listed and watched without their data",
+        () => readsOnlyMetadata(caller, target),
+      );
       strictEqual(await api.deleteNode(target, "one"), true);
       strictEqual(await api.deleteNode(target, "one"), false);
       await failsAJob(caller, target);
