@@ -103,10 +103,15 @@ Deno.test("a restored cluster has the same objects (needs Kubernetes, etcd and e
       for (const file of ["client.crt", "client.key"]) {
         await Deno.copyFile(`${directory}/${file}`, `${home}/${file}`);
       }
+      // The old client trusts the new CA, so that only its own certificate can fail.
       const readAsOldAdmin = () =>
-        kubectl(
-          `--client-certificate=${home}/client.crt --client-key=${home}/client.key get secrets`,
-        );
+        kubectl([
+          "--kubeconfig=/dev/null",
+          `--server=${/https:\/\/[\d.:]+/.exec(Deno.readTextFileSync(`${directory}/kubeconfig`))}`,
+          `--certificate-authority=${directory}/ca.crt`,
+          `--client-certificate=${home}/client.crt --client-key=${home}/client.key`,
+          "get secrets",
+        ].join(" "));
       match(await readAsOldAdmin(), /till/);
       match(await site.run(0, "rotate", "kubernetes-ca"), /rotated; restart your own pods/);
       deepStrictEqual(await objects(), before);
