@@ -37,7 +37,7 @@ import { AppliedPatches, ConfigRollback } from "./config/config_rollback.ts";
 import { MachineRolloutStatus, ProgressDeadlineStatus, Rollout } from "./rollout/rollout.ts";
 import { RolloutWatch } from "./config/rollout_watch.ts";
 import { AutoRevertStatus, HealthGateFailure } from "./config/health_gate_failure.ts";
-import { DeferredChangeSet, MachineReservation } from "./templates/deferred.ts";
+import { DeferredChangeSet, MachineReservation } from "./cluster/deferred_changes.ts";
 import { ROTATION_TYPES } from "./rotation/catalogue.ts";
 import { EtcdBackup } from "./backup/etcd_backups.ts";
 import { MachineRestoreCheck, RestoreCheck, ServerRestore } from "./backup/restore_check.ts";

@@ -12,14 +12,13 @@
 import { create } from "@bufbuild/protobuf";
 import { type Controller, defineController } from "../../lib/cosi/controller.ts";
 import { lookup, many, one } from "../../lib/cosi/inputs.ts";
-import { BlockedError, type PlanMany, StaleRead, wait } from "../../lib/cosi/plan.ts";
+import { BlockedError, type PlanMany, wait } from "../../lib/cosi/plan.ts";
 import type { Reader } from "../../lib/cosi/reader.ts";
 import type { Metadata, Ref, Resource, ResourceType } from "../../lib/cosi/resource.ts";
 import { RawResource } from "../../lib/cosi/state/raw_resource.ts";
 import { draftOf } from "../../lib/cosi/typed.ts";
-import { codeOf, formatError } from "../../lib/base/errors.ts";
+import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
 import type { Reason } from "../../lib/base/reason.ts";
-import { Code } from "../../lib/rpc/grpc/status.ts";
 import { type Change, Operation } from "../../proto/gen/batuta/preview_pb.ts";
 import {
   type DeferredChangeSetSpec_Entry as Entry,
@@ -29,12 +28,13 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
+import { unacknowledgedOf } from "../../resources/risk/risk.ts";
 import { changeMessageOf } from "../../resources/templates/change_messages.ts";
 import {
   DEFERRED_CHANGES_CONTROLLER,
   DeferredChangeSet,
   MachineReservation,
-} from "../../resources/templates/deferred.ts";
+} from "../../resources/cluster/deferred_changes.ts";
 import { TEMPLATE_TYPES, typeOf } from "../../resources/templates/existing.ts";
 import { deletionOf } from "../../resources/templates/template_change.ts";
 import type { ChangePort } from "../shared/change_port.ts";
@@ -162,11 +162,10 @@ export function deferredChangesController(
         if (codeOf(error) !== "permissionDenied") throw error;
         throw new BlockedError(ClusterReason.SyncRefused(formatError(error)));
       });
-      const problem = plan?.preview?.problems[0] ?? failure;
-      if (problem === undefined) return;
-      throw problem.code === Code.Aborted
-        ? new StaleRead(problem.text)
-        : new BlockedError(ClusterReason.SyncRefused(problem.text));
+      const hasRisks = unacknowledgedOf(plan?.preview).length > 0;
+      const refusal = plan?.preview?.problems[0] ?? (hasRisks ? failure : undefined);
+      if (refusal !== undefined) throw new BlockedError(ClusterReason.SyncRefused(refusal.text));
+      if (failure !== undefined) throw new CodedError("aborted", failure.text);
     },
   });
 }

@@ -17,7 +17,7 @@ import { TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterUUID } from "../../resources/cluster/cluster_identity.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
-import { DeferredChangeSet } from "../../resources/templates/deferred.ts";
+import { DeferredChangeSet } from "../../resources/cluster/deferred_changes.ts";
 import { StagedUpgradeConfig } from "../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { createClient } from "../../lib/rpc/client.ts";
 import { Metadata } from "../../lib/rpc/grpc/metadata.ts";

@@ -21,7 +21,7 @@ import { ConfigSecret, secretScopeOf } from "../../resources/config/config_secre
 import { KubernetesHealthCheck } from "../../resources/kubernetes/health_check.ts";
 import { KubernetesManifestGroup } from "../../resources/kubernetes/manifests.ts";
 import { ExtensionsConfiguration } from "../../resources/talos/extensions.ts";
-import { DeferredChangeSet } from "../../resources/templates/deferred.ts";
+import { DeferredChangeSet } from "../../resources/cluster/deferred_changes.ts";
 import { TEMPLATE_TYPES } from "../../resources/templates/existing.ts";
 import type { Authorizer } from "./authorizer.ts";
 

@@ -8,7 +8,7 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { ConfigSecret } from "../../resources/config/config_secret.ts";
-import { DeferredChangeSet } from "../../resources/templates/deferred.ts";
+import { DeferredChangeSet } from "../../resources/cluster/deferred_changes.ts";
 import { put, remove } from "../changes/testing.ts";
 import { FIRST, patch, start } from "../changes/testing_site.ts";
 import { CLUSTER, MACHINE } from "./testing_rules.ts";

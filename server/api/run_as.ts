@@ -18,7 +18,7 @@ import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
 import type { StateView } from "../../lib/cosi/typed.ts";
 import { type StoredAccount, StoredAccountSchema } from "../../proto/gen/batuta/account_pb.ts";
 import { nameOf } from "../../resources/auth/names.ts";
-import { DeferredChangeSet } from "../../resources/templates/deferred.ts";
+import { DeferredChangeSet } from "../../resources/cluster/deferred_changes.ts";
 import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 import type { Authorizer } from "./authorizer.ts";
 

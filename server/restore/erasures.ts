@@ -63,7 +63,7 @@ import {
   MachineRequestStatus,
 } from "../../resources/provider/machine_request.ts";
 import { RiskAcknowledgement } from "../../resources/risk/risk.ts";
-import { DeferredChangeSet } from "../../resources/templates/deferred.ts";
+import { DeferredChangeSet } from "../../resources/cluster/deferred_changes.ts";
 import { recordMissedUpgrade } from "./missed_upgrade.ts";
 import type { Difference } from "./newer_versions.ts";
 import { hasFixedSize, listSetNodes, removalCommandOf, sizeToKeep, writeSize } from "./set_size.ts";

@@ -15,7 +15,7 @@ import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 import type { ChangeSet } from "../../../resources/templates/change_set.ts";
-import { DeferredChangeSet } from "../../../resources/templates/deferred.ts";
+import { DeferredChangeSet } from "../../../resources/cluster/deferred_changes.ts";
 import type { Server } from "../answers.ts";
 import { acrossRestarts } from "../live_view.ts";
 import { applyChange, deleteChange, planChanges } from "../plan/change_set.ts";

@@ -26,7 +26,7 @@ import {
   type SyncOptions,
 } from "../../../resources/templates/change_set.ts";
 import { findChannelVersions } from "../../../resources/templates/channel_versions.ts";
-import { DeferredChangeSet } from "../../../resources/templates/deferred.ts";
+import { DeferredChangeSet } from "../../../resources/cluster/deferred_changes.ts";
 import { keyOf, readExisting, typeOf } from "../../../resources/templates/existing.ts";
 import type { Location } from "../../../resources/templates/faults.ts";
 import type { RenderedTemplate } from "../../../resources/templates/load.ts";

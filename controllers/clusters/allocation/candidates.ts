@@ -46,7 +46,7 @@ import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
 import { DOMAIN_SOURCES } from "../../shared/failure_domains.ts";
-import { MachineReservation } from "../../../resources/templates/deferred.ts";
+import { MachineReservation } from "../../../resources/cluster/deferred_changes.ts";
 import { MachineRestoreCheck } from "../../../resources/backup/restore_check.ts";
 
 /**

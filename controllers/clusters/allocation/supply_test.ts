@@ -24,7 +24,7 @@ import {
 } from "../../../resources/machine/maintenance_task.ts";
 import { InfraMachineRegistration } from "../../../resources/provider/infra_machine.ts";
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
-import { MachineReservation } from "../../../resources/templates/deferred.ts";
+import { MachineReservation } from "../../../resources/cluster/deferred_changes.ts";
 import { findDemand, whyNotFree } from "./candidates.ts";
 import { findSupply } from "./supply.ts";
 import { fakeSet, fakeState } from "./testing.ts";

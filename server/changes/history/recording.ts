@@ -18,7 +18,7 @@ import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { cancelsRemoval } from "../../../resources/cluster/node_removal.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import { permissionsOf } from "../../../resources/permissions.ts";
-import { DeferredChangeSet } from "../../../resources/templates/deferred.ts";
+import { DeferredChangeSet } from "../../../resources/cluster/deferred_changes.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { ChangeHistory } from "./change_history.ts";
 import {

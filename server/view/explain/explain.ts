@@ -33,7 +33,7 @@ import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { IndependenceReason } from "../../../resources/reasons/independence.ts";
 import { ClusterClockStatus } from "../../../resources/risk/independence.ts";
 import { Controller } from "../../../resources/system/meta.ts";
-import { DeferredChangeSet } from "../../../resources/templates/deferred.ts";
+import { DeferredChangeSet } from "../../../resources/cluster/deferred_changes.ts";
 import type { FilteredView } from "../filtered_view.ts";
 import { listDrained } from "../../../resources/maintenance/drains.ts";
 import { isConnected, machineFinder, type Row } from "../fleet/row.ts";

@@ -63,7 +63,10 @@ import { MachineDisruptionSpec_Step as Step } from "../../../proto/gen/batuta/di
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ClusterDnsStatus } from "../../../resources/risk/independence.ts";
-import { DeferredChangeSet, MachineReservation } from "../../../resources/templates/deferred.ts";
+import {
+  DeferredChangeSet,
+  MachineReservation,
+} from "../../../resources/cluster/deferred_changes.ts";
 import { progressOf } from "./upgrades.ts";
 import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
 import { isPlannedAbsence, staysInCluster } from "../../../resources/cluster/member_state.ts";

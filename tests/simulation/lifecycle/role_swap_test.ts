@@ -6,7 +6,10 @@ import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { DeferredChangeSet, MachineReservation } from "../../../resources/templates/deferred.ts";
+import {
+  DeferredChangeSet,
+  MachineReservation,
+} from "../../../resources/cluster/deferred_changes.ts";
 import { scenario, settle } from "../rollouts/scenario.ts";
 import type { Fixture } from "../world/fixture.ts";
 
