@@ -155,6 +155,7 @@ Deno.test("batuta ctl creates working accounts, keys and the manual's access pol
   for (const id of ["production", "foreign"]) {
     await putResource(server.state, Cluster, { id, spec: {} });
   }
+  match(await ctl("whoami", key), /^0 ci@.* \(Reader on production\)/);
   for (
     const line of [
       "cluster list",

@@ -126,9 +126,8 @@ fullTest("lab --auth runs its cluster behind TLS and accounts", async () => {
     BATUTA_CA: `${home}/api/ca.pem`,
   });
   using bob = new TestBrowser(site);
-  await bob.useLink(
-    await program("ctl", "user", "link", "bob@example.org").prints(LINK),
-    "bob@example.org",
-  );
+  const invitation = program("ctl", "user", "link", "bob@example.org");
+  await bob.useLink(await invitation.prints(LINK), "bob@example.org");
+  await invitation.prints(/batuta ctl login https:\S+ --fingerprint \w{64}/);
   strictEqual((await bob.view()).person?.role, "Reader");
 });
