@@ -151,10 +151,15 @@ Deno.test("a source that may wipe keeps a replacement by hand, and the advice is
 });
 
 Deno.test("only a command that a sync would undo warns of git", async () => {
-  await using fixture = await startInGit();
+  await using fixture = await startFixture({ controlPlanes: 1, workers: 1, spares: 0 });
+  await fixture.repository.export();
+  // A process prints each warning once, so no other test may have this name.
+  await fixture.ctl("source create warner https://git.example/fleet.git");
   for (const command of ["rollout skip worker-1", "cluster set one --skip-hooks a"]) {
     doesNotMatch(await fixture.ctl(command), /git source/);
   }
-  await push(fixture, { annotations: { [SETTINGS.skippedHooks.key]: "b" } });
-  match(await fixture.ctl("cluster set one --skip-hooks a"), /git source fleet manages/);
+  const annotations = { [SETTINGS.skippedHooks.key]: "b" };
+  fixture.repository.push(([cluster]) => Object.assign(cluster ?? {}, { annotations }));
+  await fixture.ctl("source sync warner");
+  match(await fixture.ctl("cluster set one --skip-hooks a"), /git source warner manages/);
 });
