@@ -3,6 +3,7 @@
 /** Starts the lab's server, machines and cluster, and prints their status. @module */
 
 import example from "../../docs/examples/cluster.yaml" with { type: "text" };
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fromBinary } from "@bufbuild/protobuf";
 import { systemClock } from "../../lib/base/clock.ts";
@@ -83,6 +84,8 @@ export interface LabOptions {
 interface Lab {
   readonly state: State;
   readonly endpoint: string;
+  /** False for `--no-cluster`, and after the user has deleted the example cluster. */
+  readonly hasCluster: boolean;
   /** The Talos version of its machines. */
   readonly talos: string;
   /** The login instructions for a lab with authentication. */
@@ -137,7 +140,8 @@ export async function runLab(options: LabOptions): Promise<number> {
       ...options.tls && !options.auth ? ["--ca", lab.caFile] : [],
     ]));
   }
-  const outcome = await Promise.race([lab.failed, show(lab, options, screen, stop)]);
+  const shown = show(lab, { ...options, cluster: lab.hasCluster }, screen, stop);
+  const outcome = await Promise.race([lab.failed, shown]);
   // Do not wait for connections that are still draining after the shutdown timeout.
   const timer = setTimeout(() => {
     forget();
@@ -216,8 +220,10 @@ async function startLab(
     const kept = persistDisks(place.directory, fleet);
     cleanup.defer(() => kept.stop());
   }
-  if (options.cluster) await createExample(state, talos, real?.site?.versions[0]);
+  const hasCluster = options.cluster &&
+    await createExample(state, place.directory, talos, real?.site?.versions[0]);
   return {
+    hasCluster,
     state,
     endpoint,
     talos,
@@ -229,17 +235,22 @@ async function startLab(
   };
 }
 
-/** Creates the example cluster, unless a kept state has it, with the user's changes. */
+/** Creates the example cluster once in the life of a state. Returns whether it exists. */
 async function createExample(
   state: State,
+  directory: string,
   talos: string,
   kubernetes: string = KUBERNETES_VERSIONS[0],
-): Promise<void> {
-  if (await findResource(state, Cluster, CLUSTER) !== undefined) return;
+): Promise<boolean> {
+  const marker = join(directory, "example-created");
+  const stored = await findResource(state, Cluster, CLUSTER);
+  if (stored === undefined && existsSync(marker)) return false;
   const text = example.replace(DEFAULT_TALOS, talos).replace(KUBERNETES_VERSIONS[0], kubernetes);
-  for (const draft of readDocuments(text, "docs/examples/cluster.yaml")) {
+  for (const draft of stored ? [] : readDocuments(text, "docs/examples/cluster.yaml")) {
     await applyDraft(state, draft);
   }
+  await Deno.writeTextFile(marker, "");
+  return stored?.metadata.phase !== "tearingDown";
 }
 
 /** The Talos version in a kept state. Machines cannot join a cluster that is older than they are. */
