@@ -210,6 +210,12 @@ function isInRollout(
 }
 
 /** The partial decoder reads no times, which only the failure of a connected machine needs. */
+/** The deletion of a machine set, or of its cluster, cannot be canceled. */
+function canBeKept(state: StateView, node: Metadata | undefined): boolean {
+  const set = refOf(MachineSet, node?.labels[LABEL_MACHINE_SET] ?? "");
+  return isRemovalCancelable(node) && state.peek(set)?.metadata.phase !== "tearingDown";
+}
+
 function withTimes(state: StateView, member: ReturnType<typeof readMember>, isConnected: boolean) {
   const isFailing = isConnected && member?.spec.ready === false;
   return isFailing ? peekResource(state, ClusterMachineStatus, member.metadata.id) : member;
@@ -268,7 +274,7 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
     isDiagnosed: marks.isDiagnosed === true,
     isDown: marks.isDown === true,
     reason: reasonText(state, message, { id, name, cluster: spec.cluster }),
-    ...isRemovalCancelable(here(node)?.metadata) && { canBeKept: true },
+    ...canBeKept(state, here(node)?.metadata) && { canBeKept: true },
     metadata,
     id,
     name,
