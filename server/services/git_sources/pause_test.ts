@@ -37,7 +37,10 @@ Deno.test("a dry run plans the writes of a sync and its holds, and writes nothin
     confirmations: [],
     signal: new AbortController().signal,
   });
-  deepEqual(plan?.resources.map(({ ref, outcome }) => `${ref?.id} ${outcome}`), ["x created"]);
+  deepEqual(plan?.resources.map(({ ref, outcome }) => `${ref?.id} ${outcome}`).sort(), [
+    "c deleted",
+    "x created",
+  ]);
   equal(status.code, "GitConfirmationRequired");
   equal(peekResource(fleet.state, MachineClass, "x"), undefined);
   deepEqual(fleet.status(), before);

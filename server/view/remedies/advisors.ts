@@ -86,7 +86,13 @@ import {
 } from "./membership.ts";
 import { type Advisor, forNamed, type Situation } from "./situation.ts";
 import { failsAfterRollback } from "./suspect_changes.ts";
-import * as ofWorkloads from "./workloads.ts";
+import {
+  acceptDowntime,
+  deleteFailingPods,
+  exemptFailing,
+  retryReplicas,
+  undoBreaking,
+} from "./workloads.ts";
 import {
   type DeclaredRemedy,
   FIX_HEALTH_CHECK,
@@ -245,6 +251,10 @@ export function createAdvisors(
     unblockDrain: forNamed(unblockDrain),
     rebootAnyway: forNamed(rebootAnyway),
     skipFailedHooks,
-    ...ofWorkloads,
+    acceptDowntime,
+    deleteFailingPods,
+    exemptFailing,
+    retryReplicas,
+    undoBreaking,
   };
 }
