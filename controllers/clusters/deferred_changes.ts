@@ -11,7 +11,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { type Controller, defineController } from "../../lib/cosi/controller.ts";
-import { lookup, many, one } from "../../lib/cosi/inputs.ts";
+import { every, lookup, many, one, unread } from "../../lib/cosi/inputs.ts";
 import { BlockedError, type PlanMany, wait } from "../../lib/cosi/plan.ts";
 import type { Reader } from "../../lib/cosi/reader.ts";
 import type { Metadata, Ref, Resource, ResourceType } from "../../lib/cosi/resource.ts";
@@ -25,8 +25,13 @@ import {
   DeferredChangeSetSpec_EntrySchema as EntrySchema,
 } from "../../proto/gen/batuta/template_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import {
+  MachineSet,
+  MachineSetNode,
+  NodeForceDestroyRequest,
+} from "../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
+import { Machine } from "../../resources/machine/machine.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { unacknowledgedOf } from "../../resources/risk/risk.ts";
 import { changeMessageOf } from "../../resources/templates/change_messages.ts";
@@ -75,6 +80,12 @@ async function canDelete(reader: Reader<ResourceType>, ref: Ref, cluster: string
   return stored !== undefined && (stored.labels[LABEL_CLUSTER] ?? cluster) === cluster;
 }
 
+/** A disconnected machine that is released is not wiped, so it cannot take another role. */
+async function leavesUnwiped(reader: Reader<ResourceType>, { type, id }: Ref): Promise<boolean> {
+  if (type !== MachineSetNode.type || !await reader.find(NodeForceDestroyRequest, id)) return false;
+  return !(await reader.find(Machine, id))?.spec.connected;
+}
+
 async function observe(
   reader: Reader<ResourceType>,
   entry: Entry,
@@ -89,7 +100,7 @@ async function observe(
   // A resource that runs again was kept by a canceled removal, or was created by somebody else.
   const isDropped = created === undefined
     ? presences.includes("running") || !change?.ref || !await canDelete(reader, change.ref, cluster)
-    : await presenceOf(reader, created) === "running";
+    : await presenceOf(reader, created) === "running" || await leavesUnwiped(reader, created);
   const verdict = isDropped ? "dropped" : leaving.length > 0 ? "waits" : "due";
   return { entry, created, verdict, leaving };
 }
@@ -149,7 +160,8 @@ export function deferredChangesController(
       cluster: one(Cluster),
       nodes: many(MachineSetNode, LABEL_CLUSTER),
       sets: many(MachineSet, LABEL_CLUSTER),
-      others: lookup(...TEMPLATE_TYPES),
+      releases: unread(every(NodeForceDestroyRequest)),
+      others: lookup(Machine, ...TEMPLATE_TYPES),
     },
     outputs: MachineReservation,
     gather: async ({ metadata, spec }, reader) => ({

@@ -71,6 +71,19 @@ scenario("a canceled removal keeps the old role, and the other machine moves", a
   deepStrictEqual(fixture.site.calls.to(fixture.machine("worker-1"), "wipe"), []);
 }, SIZE);
 
+scenario("a machine that is released without a wipe gets no new role", async (fixture) => {
+  const swapped = await exportSwapped(fixture);
+  for (const name of ["cp-3", "worker-1"]) fixture.losses.erasable.add(fixture.machine(name).id);
+  fixture.machine("worker-1").shutDown();
+  await fixture.wait(7);
+  await fixture.ctl(`${SYNC} --no-wait`, swapped);
+  await fixture.wait(5);
+  await fixture.ctl("machine release worker-1 --yes");
+  await fixture.wait(1);
+  deepStrictEqual(listSets(fixture), ["one-workers", undefined]);
+  deepStrictEqual(fixture.site.list(DeferredChangeSet), []);
+}, SIZE);
+
 scenario("the earlier template withdraws a role swap that has not begun", async (fixture) => {
   const original = await fixture.ctl("template export --cluster one");
   const swapped = await exportSwapped(fixture);
