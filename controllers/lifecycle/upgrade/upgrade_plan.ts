@@ -313,12 +313,12 @@ function planAbsence({ downCause, slotState }: UpgradeFacts): UpgradeDecision {
     const reason = MachineReason.MachineOutOfService("it is upgraded when it runs again");
     return enterPhase(UpgradeState.OUT_OF_SERVICE, reason);
   }
-  return enterPhase(
-    UpgradeState.AWAY,
-    UpgradeWaitsForMachine(
-      "the machine is unreachable; it will be upgraded when it is back online",
-    ),
+  const reason = UpgradeWaitsForMachine(
+    "the machine is unreachable; it will be upgraded when it is back online",
   );
+  // No input changes when the cause becomes known.
+  const requeue = downCause === "unknown" && { retryAfterMs: REQUEUE_MS };
+  return { ...enterPhase(UpgradeState.AWAY, reason), ...requeue };
 }
 
 function planDueUpgrade(
