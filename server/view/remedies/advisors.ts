@@ -184,6 +184,14 @@ async function unblockDrain(situation: Situation, declared: DeclaredRemedy): Pro
     : [manualRemedy(declared.description, "fixWorkload", NO_LOSS, machines)];
 }
 
+const OF_WORKLOADS = {
+  acceptDowntime,
+  deleteFailingPods,
+  exemptFailing,
+  retryReplicas,
+  undoBreaking,
+} as const;
+
 /** Some advisors defer to the remedies of another code, which `list` finds. */
 export function createAdvisors(
   list: ListRemedies,
@@ -251,10 +259,6 @@ export function createAdvisors(
     unblockDrain: forNamed(unblockDrain),
     rebootAnyway: forNamed(rebootAnyway),
     skipFailedHooks,
-    acceptDowntime,
-    deleteFailingPods,
-    exemptFailing,
-    retryReplicas,
-    undoBreaking,
+    ...OF_WORKLOADS,
   };
 }
