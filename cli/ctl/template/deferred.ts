@@ -38,8 +38,11 @@ export async function storeDeferred(
   return [applyChange(draftOf(DeferredChangeSet, metadata, { spec: { entries } }))];
 }
 
-/** Adds the refusals of the deferred changes to the plan, so that such a sync starts nothing. */
-export async function addDeferredProblems(
+/**
+ * Adds the refusals, risks and installations of the deferred changes to the plan, because nobody is
+ * asked when the server applies them.
+ */
+export async function addDeferredEffects(
   channel: Channel,
   plan: ChangePlan,
   changes: readonly Change[],
@@ -54,6 +57,21 @@ export async function addDeferredProblems(
     const text = source ? `${source.file}:${source.line}: ${problem.text}` : problem.text;
     plan.preview.problems.push({ ...problem, text });
   }
+  const { actions, risks } = plan.preview;
+  const joining = new Set(
+    deferred.flatMap(({ resource: { metadata } }) =>
+      metadata.type === MachineSetNode.type ? metadata.id : []
+    ),
+  );
+  const shown = new Set(actions.map(({ text }) => text));
+  const isNew = (id: string): boolean => id in (whole.preview?.installDisks ?? {});
+  const arrivals = whole.preview?.actions.filter(({ text, machines }) =>
+    !shown.has(text) && machines.some((id) => joining.has(id) || isNew(id))
+  );
+  actions.push(...arrivals ?? []);
+  const known = new Set(risks.map(({ id }) => id));
+  risks.push(...whole.preview?.risks.filter(({ id }) => !known.has(id)) ?? []);
+  Object.assign(plan.hostnames, whole.hostnames);
   plan.resources.push(...whole.resources.filter(({ outcome }) => outcome === "refused"));
 }
 

@@ -32,7 +32,7 @@ import type { Location } from "../../../resources/templates/faults.ts";
 import type { RenderedTemplate } from "../../../resources/templates/load.ts";
 import { usageError } from "../../usage.ts";
 import { applyChange, planChanges } from "../plan/change_set.ts";
-import { addDeferredProblems, storeDeferred } from "./deferred.ts";
+import { addDeferredEffects, storeDeferred } from "./deferred.ts";
 
 /** What to sync, and the connection. */
 export interface SyncRequest {
@@ -150,7 +150,7 @@ export async function planTemplates(
     const source = steps[problem.change]?.source;
     if (source !== undefined) problem.text = `${source.file}:${source.line}: ${problem.text}`;
   }
-  await addDeferredProblems(channel, plan, immediate, sets);
+  await addDeferredEffects(channel, plan, immediate, sets);
   plan.preview?.actions.unshift(...sets.flatMap(notesOf), ...downgrades);
   const rotated = new Set(
     plan.resources.flatMap(({ ref, outcome }) =>

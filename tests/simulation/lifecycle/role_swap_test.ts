@@ -113,6 +113,18 @@ machineClass: {name: unknown, size: 1}
   deepStrictEqual([fixture.site.list(ConfigPatch), fixture.site.list(DeferredChangeSet)], [[], []]);
 });
 
+scenario("the plan names an installation that waits for a deletion", async (fixture) => {
+  const template = await fixture.ctl("template export --cluster one");
+  const withoutWorkers = template.slice(0, template.indexOf("---\nkind: Workers"));
+  await fixture.ctl("rollout pause one");
+  await fixture.ctl(`${SYNC} --no-wait`, withoutWorkers);
+  const workers = `---\nkind: Workers\nmachines: [${fixture.machine("spare-1").id}]\n`;
+  match(
+    await fixture.ctl(`${SYNC} --no-wait`, withoutWorkers + workers),
+    /installs Talos, which overwrites.*spare-1/,
+  );
+}, { spares: 1 });
+
 scenario("a machine keeps its patch until it has left, and the sync waits", async (fixture) => {
   const { id } = fixture.machine("worker-2");
   const template = await fixture.ctl("template export --cluster one");
