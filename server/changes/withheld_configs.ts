@@ -13,6 +13,7 @@
 import { fromBinary } from "@bufbuild/protobuf";
 import { isSameBytes } from "../../lib/base/bytes.ts";
 import { refOf } from "../../lib/cosi/resource.ts";
+import { mapStrings } from "../../lib/lang/secret_references.ts";
 import { parseValues } from "../../lib/lang/yaml/value.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
@@ -21,6 +22,19 @@ import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { hasChanged } from "../../resources/rules.ts";
 import type { Configs } from "../view/preview/configs.ts";
 import type { Step } from "../view/preview/trial.ts";
+
+/**
+ * The marked form `$(secret:@NAME)` reaches a secret that only another patch lists. YAML escapes can
+ * hide it in the text, and a machine's variable can supply all of it but the `:@`.
+ */
+function mayHaveMarkedReference(documents: readonly unknown[]): boolean {
+  let isFound = false;
+  mapStrings(documents, (text) => {
+    isFound ||= text.includes(":@");
+    return text;
+  });
+  return isFound;
+}
 
 function movesSecrets({ draft, replaced }: Step, { patchText }: Configs): boolean {
   if (draft === undefined) return false;
@@ -32,7 +46,9 @@ function movesSecrets({ draft, replaced }: Step, { patchText }: Configs): boolea
   if (isKept) return false;
   // A JSON patch can copy and test any field, also the cluster's keys.
   const text = patchText({ metadata, spec: fromBinary(ConfigPatch.schema, protoSpec) });
-  return names.length > 0 || parseValues(text).some(Array.isArray);
+  if (names.length > 0) return true;
+  const documents = parseValues(text);
+  return documents.some(Array.isArray) || mayHaveMarkedReference(documents);
 }
 
 /** The clusters whose configurations must not be generated, and a generator that keeps to that. */

@@ -115,5 +115,16 @@ Deno.test("the plan of a work tree is the plan of its merge", async (t) => {
     const [valid = "", invalid] = await plans(true);
     strictEqual(invalid, valid);
     match(valid, /may reboot[^]*not checked, because the change uses secrets/);
+
+    // The marked form of a reference reaches every secret that another patch lists.
+    const stored = "{machine: {nodeAnnotations: {a: '$(secret:a)'}}}";
+    const listing = `{name: a, annotations: {${ANNOTATION_SECRETS}: a}, inline: ${stored}}`;
+    world.head = commitOf({ ...main, [STAGING]: staging.replace("[{", `[${listing}, {`) });
+    await fixture.ctl("source sync fleet");
+    const marked = JSON.stringify('machine: {nodeLabels: {a: "$(secret:\\x40a)"}}');
+    const added = `${stored}}, {name: b, inline: ${marked}`;
+    const first = await planWith("valid", added, true);
+    strictEqual(await planWith("not valid!", added, true), first);
+    match(first, /not checked, because the change uses secrets/);
   });
 });
