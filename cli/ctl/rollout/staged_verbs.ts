@@ -12,6 +12,7 @@ import {
   StagedCluster_State as ClusterState,
   StagedUpgradeService,
   type StagedUpgradeSpec,
+  StagedUpgradeSpec_Phase as Phase,
   StagedUpgradeSpecSchema,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -55,6 +56,9 @@ export async function runOnStagedUpgrade(
       question: `End staged upgrade ${name}?`,
       effects: listControlEffects(control, spec),
     }, options);
+  }
+  if (control === "endSoak" && spec.phase === Phase.PAUSED) {
+    await runControl("resume", name, options);
   }
   await runControl(control, name, options, pauseOf(options));
   const subjects = subjectsOf(options);
