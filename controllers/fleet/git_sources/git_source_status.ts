@@ -17,6 +17,7 @@ import {
   unread,
 } from "../../../lib/cosi/inputs.ts";
 import { BlockedError, StaleRead } from "../../../lib/cosi/plan.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import type { fetchCommit } from "../../../adapters/git/fetch.ts";
 import { satisfies } from "../../../resources/auth/roles.ts";
@@ -47,7 +48,7 @@ import type { Definition } from "./definitions.ts";
 import { findDifferences, refusalOf, type StoredResources } from "./differences.ts";
 import { findLostDefinitions } from "./ownership.ts";
 import type { Revision } from "./repository.ts";
-import { findRevertedVersions } from "./reverted_versions.ts";
+import { findRevertedVersions, keepEarlierStops } from "./reverted_versions.ts";
 import { applyReview, reviewDifferences } from "./review.ts";
 import { planRevision } from "./revision_plan.ts";
 import { stagePatches } from "./staged_patches.ts";
@@ -194,7 +195,7 @@ async function compare(
     commit: string;
     definitions: readonly Definition[];
   },
-  { patches: records, isRestored }: SyncFacts["before"],
+  { patches: records, isRestored, revertedVersions: stops }: SyncFacts["before"],
   signal: AbortSignal,
 ): Promise<Pick<Observation, "review" | "upgrade" | "patches" | "revertedVersions">> {
   const { metadata: { id: name }, spec } = source;
@@ -232,12 +233,10 @@ async function compare(
     delegation: { stagedUpgrade: stagedUpgrade || staged.stagedUpgrade, stagedClusters },
     reason: staged.reason ?? ofVersions.reason,
   };
-  const revertedVersions = findRevertedVersions(
-    ports.state,
-    differences,
-    review.differences,
-    patches,
-  );
+  const reverted = findRevertedVersions(ports.state, differences, review.differences, patches);
+  const revertedVersions = own
+    ? keepEarlierStops(ports.state, reverted, stops, instantMs(source.metadata.updated))
+    : reverted;
   if (upgrade.differences.length === 0) return { review, upgrade, patches, revertedVersions };
   const generated = !satisfies(ports.changes.roleOf(spec.runAs) ?? "None", "Operator")
     ? upgrade.differences.map((each) => ({

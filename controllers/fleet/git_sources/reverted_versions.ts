@@ -3,7 +3,8 @@
 /** Finds the rollouts that must stop, because a commit takes them back and is itself held. @module */
 
 import { create, fromBinary } from "@bufbuild/protobuf";
-import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
+import { instantMs, type Metadata } from "../../../lib/cosi/resource.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { isLowerVersion } from "../../../lib/lang/version.ts";
 import {
   type GitClusterPatches,
@@ -12,6 +13,7 @@ import {
 } from "../../../proto/gen/batuta/git_source_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
 import { keyOf } from "../../../resources/templates/existing.ts";
@@ -57,5 +59,37 @@ export function findRevertedVersions(
     const hasImage = changed(ExtensionsConfiguration, KernelArgs).length > 0;
     if (!talos && !kubernetes && patches.length === 0 && !hasImage) return [];
     return create(GitRevertedVersionsSchema, { cluster: id, talos, kubernetes, patches, hasImage });
+  });
+}
+
+/**
+ * The stops of a paused source, all of whose changes are held. A pause starts no rollout, so the
+ * earlier stops stay. Users pause a source to make changes by hand, so it stops none of those.
+ */
+export function keepEarlierStops(
+  state: StateView,
+  found: readonly GitRevertedVersions[],
+  earlier: readonly GitRevertedVersions[],
+  pausedMs: number,
+): GitRevertedVersions[] {
+  const isUntouched = (stored: { readonly metadata: Metadata } | undefined): boolean =>
+    stored === undefined || instantMs(stored.metadata.updated) <= pausedMs;
+  return found.flatMap((now) => {
+    const { cluster } = now;
+    const before = earlier.find((each) => each.cluster === cluster);
+    if (before === undefined) return [];
+    const images = [
+      ...listResources(state, ExtensionsConfiguration, { [LABEL_CLUSTER]: cluster }),
+      ...listResources(state, KernelArgs),
+    ];
+    return create(GitRevertedVersionsSchema, {
+      cluster,
+      talos: now.talos === before.talos ? now.talos : "",
+      kubernetes: now.kubernetes === before.kubernetes ? now.kubernetes : "",
+      patches: now.patches.filter((id) =>
+        before.patches.includes(id) && isUntouched(peekResource(state, ConfigPatch, id))
+      ),
+      hasImage: now.hasImage && before.hasImage && images.every(isUntouched),
+    });
   });
 }

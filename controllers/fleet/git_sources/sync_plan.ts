@@ -189,8 +189,7 @@ export function planSourceSync(
   const timeMs = withoutJumpMs(facts.nowMs, facts.clockJumpMs);
   const pause = findSourcePause(spec, timeMs);
   const kept = {
-    // Users pause a source to change versions by hand.
-    revertedVersions: pause ? [] : [...facts.revertedVersions ?? before.revertedVersions],
+    revertedVersions: [...facts.revertedVersions ?? before.revertedVersions],
     isRestored: before.isRestored || facts.hasRestoreCheck === true,
     isCommitInvalid: facts.commit === undefined ? before.isCommitInvalid : facts.isInvalid === true,
     ...{ commit, appliedCommit, appliedMs, inventory, drift, driftDiffs, driftMs },

@@ -4,6 +4,7 @@
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { fullTest } from "../../support/full_tier.ts";
 import { followAdvice, readExplanation } from "../drills/drill.ts";
@@ -68,6 +69,26 @@ Deno.test("a held commit stops the patch that it deletes", async () => {
   dropWorker(fixture, hasPatch);
   match(await push(fixture, { patches: [] }), /GitConfirmationRequired/);
   match((await expectStopped(fixture, hasPatch)).join(), /rollout approve source\/fleet\//);
+});
+
+Deno.test("pausing the source releases no stop, and stops no repair by hand", async () => {
+  await using fixture = await startInGit();
+  await push(fixture, { patches: [PATCH] });
+  await fixture.nextCall("configure");
+  dropWorker(fixture, hasPatch);
+  await push(fixture, { patches: [] });
+  const { length } = membersWith(fixture, hasPatch);
+  await fixture.ctl("rollout pause source/fleet");
+  const count = (): number => membersWith(fixture, hasPatch).length;
+  await fixture.site.keeps("no further machine gets it", () => count() <= length, 5 * MINUTE_MS);
+  const id = fixture.site.list(ConfigPatch)[0]?.metadata.id ?? "";
+  await fixture.site.user.edit(ConfigPatch, id, { data: 'machine: {sysctls: {a: "2"}}' });
+  const isRepaired = ({ config }: Machine): boolean => config?.settings.sysctl === 2;
+  await fixture.site.until(
+    "all have the repair",
+    () => membersWith(fixture, isRepaired).length === 3,
+    15 * MINUTE_MS,
+  );
 });
 
 fullTest("a held commit stops no patch that it keeps", async () => {
