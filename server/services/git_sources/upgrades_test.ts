@@ -185,6 +185,15 @@ Deno.test("a canary and waves apply where they fit, and a misspelled one stops t
   );
 });
 
+Deno.test("an upgrade waits for a canary whose other changes are held, and for no other", async () => {
+  const held = at(NEW, "c", "---\nkind: Workers\nmachineClass: {name: unknown, size: 1}");
+  await using fleet = await startSourceFleet({ upgrades: { ...STAGED.upgrades, canary: "c" } });
+  equal(await fleet.push({ ...at(NEW), ...held }), "GitChangesRefused");
+  deepEqual(fleet.versions(), [OLD, OLD, OLD]);
+  await fleet.configure({ upgrades: { ...STAGED.upgrades, canary: "b" } });
+  match(await fleet.settle(), /running: b upgrading, a pending$/);
+});
+
 Deno.test("an unknown version and an account without the role change no version", async () => {
   await using fleet = await startSourceFleet(STAGED);
   equal(await fleet.push(at("1.13.99")), "GitChangesRefused");
