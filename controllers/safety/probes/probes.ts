@@ -24,6 +24,8 @@ import { changesRegistries, listRunningImages, type PodListing } from "./running
 /** What a probe pod has not shown after this time has failed, in ms. */
 const RUN_MS = 45_000;
 const MAX_REGISTRIES = 6;
+/** A kubelet pulls one image at a time, so each pull beyond one for each registry adds this, in ms. */
+const FURTHER_PULL_MS = 5_000;
 const COMPARED_PEERS = 2;
 /** A repository of each common registry. Most registries deny access to one that does not exist. */
 const PUBLIC_REPOSITORIES = [
@@ -276,13 +278,15 @@ async function runPod(
       probes.map((probe) => [probe, withoutApi(probe, error, { elapsedMs, signal }, waitMs)]),
     );
   }
+  const pulls = probes.filter(({ kind }) => kind === "pull").length;
+  const limitMs = RUN_MS + FURTHER_PULL_MS * Math.max(0, pulls - MAX_REGISTRIES);
   // The pods of all nodes need the API server of the only control plane.
   const mayBlockSource = node.isControlPlane && !peers.some((peer) => peer.isControlPlane);
   return new Map(probes.map((probe, at): [Probe, Outcome] => {
     if (typeof results === "string") return [probe, { result: Result.UNKNOWN, message: results }];
     const { kind = "pending", message = "" } = results[at] ?? {};
     if (kind === "passed") return [probe, PASSED];
-    const isFinal = kind === "failed" || kind === "unconnected" || elapsedMs >= RUN_MS;
+    const isFinal = kind === "failed" || kind === "unconnected" || elapsedMs >= limitMs;
     // A pod that does not start on another node says nothing about this one.
     const isOfSource = source !== node &&
       (kind === "failed" || kind === "pending" && !mayBlockSource);
