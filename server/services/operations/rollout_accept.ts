@@ -41,7 +41,7 @@ export function expandAcceptance(context: VerbContext, target: Target): Expansio
     controls.splice(at < 0 ? controls.length : at, 0, { ...before, acceptedWorkloads });
     const text = `Lets ${own ? describeRollout(own) : "the present drain"} take all replicas of ${
       listedNames(workloads, MAX_NAMES)
-    } down, despite any PodDisruptionBudget.`;
+    } down, despite PodDisruptionBudgets.`;
     return noteOn(id, text, Weight.RESTART);
   });
   return {

@@ -75,7 +75,7 @@ export function describeDrains(drains: Drains): DrainText {
     ...describeMoves(forecast, drains),
     ...sentence("These are exempt, and may lose all replicas", exempt.map(named)),
     ...sentence(
-      "Their downtime is accepted, so these may lose all replicas despite any PodDisruptionBudget",
+      "Their downtime is accepted, so these may lose all replicas despite their PodDisruptionBudgets",
       accepted.map(named),
       MAX_AT_STAKE,
     ),
