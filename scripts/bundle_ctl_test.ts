@@ -29,9 +29,10 @@ Deno.test("the start of ctl imports no heavy modules", async (t) => {
   await t.step("help and a cached token need no client", () => {
     const heavy =
       /^(?:lib\/(?:rpc|cosi)|proto|access|resources\/templates|talos)\/|^npm:(?!.*commander)/;
-    // The options of cluster settings need this small parser.
+    // The options of cluster settings need this small parser, and its reader of quantities.
     deepStrictEqual(findHeavy(heavy, "cli/ctl/kubeconfig/token_cache.ts"), [
       "lib/cosi/state/label_selector.ts",
+      "lib/cosi/state/label_query.ts",
     ]);
   });
 

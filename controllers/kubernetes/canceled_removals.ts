@@ -17,7 +17,7 @@ import { peekResource, putResource, removeResource, type StateView } from "../..
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {
-  CANCELED_REMOVAL_LABEL,
+  LABEL_CANCELED_REMOVAL,
   PendingRemoval,
 } from "../../resources/kubernetes/pending_removal.ts";
 import { ANNOTATION_REPLACE, LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
@@ -52,7 +52,7 @@ export function canceledRemovalReconciler(
     if (!name || target === undefined) return;
     const node = await kubernetes.readNodeMetadata(target, name, { signal });
     if (node === undefined) return;
-    const change = { ...node, labels: { [CANCELED_REMOVAL_LABEL]: value } };
+    const change = { ...node, labels: { [LABEL_CANCELED_REMOVAL]: value } };
     await kubernetes.patchNodeMetadata(target, change, { signal });
   };
   return {

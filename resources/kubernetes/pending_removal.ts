@@ -14,7 +14,7 @@ import {
 } from "../../proto/gen/batuta/membership_pb.ts";
 
 /** The label of a Node that has the `startedMs` of its machine's last canceled removal. */
-export const CANCELED_REMOVAL_LABEL = "batuta.altlinux.org/canceled-removal";
+export const LABEL_CANCELED_REMOVAL = "batuta.altlinux.org/canceled-removal";
 
 /** A removal until it ends, or until its Node shows its cancellation; the ID is the machine's UUID. */
 export const PendingRemoval = defineResource({
@@ -34,6 +34,6 @@ export function showsCancellation(
   { startedMs }: PendingRemovalSpec,
   nowMs: number,
 ): boolean {
-  const [canceled, started] = [Number(labels[CANCELED_REMOVAL_LABEL]), Number(startedMs)];
+  const [canceled, started] = [Number(labels[LABEL_CANCELED_REMOVAL]), Number(startedMs)];
   return canceled === started || canceled > started && canceled <= nowMs;
 }
