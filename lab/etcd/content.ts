@@ -107,9 +107,9 @@ export class EtcdContent {
         const nodes: NodeRecord[] = JSON.parse(nodesText);
         const objects: [string, Tree][] = JSON.parse(objectsText || "[]");
         this.#objects.replaceAll(objects);
-        for (const { spec, isReady, unschedulable } of nodes) {
+        for (const { spec, isReady, unschedulable, annotations = {} } of nodes) {
           this.#nodes.register(spec);
-          this.#nodes.edit(spec.name, { isReady, unschedulable });
+          this.#nodes.edit(spec.name, { isReady, unschedulable, annotations });
           this.#nodes.silence(spec.name);
         }
       },

@@ -12,7 +12,9 @@
 
 import { asTree, valueAt } from "../../adapters/kubernetes/objects.ts";
 import { parseRelease } from "../../lib/lang/version.ts";
+import { annotationError } from "./annotations.ts";
 import { listOrWatch } from "./collection.ts";
+import { answerLeases } from "./leases.ts";
 import type { NodeRecord, NodeTable } from "./node_table.ts";
 import { renderLease, renderNode, renderNodeTable, renderStaticPods } from "./node_object.ts";
 import { answerObjects, apiGroups, ObjectTable, resourcesOf } from "./objects.ts";
@@ -108,7 +110,8 @@ export function answerKubernetes(
   if (method === "GET" && leased !== undefined) {
     return json(200, renderLease(leased, fullSinceMs ?? state.nowMs(), state.leaseIntervalMs ?? 1));
   }
-  const selected = answerMirrorPods(request, state.nodes) ?? answerDnsPods(request, state.pods);
+  const selected = answerMirrorPods(request, state.nodes) ?? answerDnsPods(request, state.pods) ??
+    (state.objects && answerLeases(request, state.objects));
   if (selected !== undefined) return selected;
   if (query.get("labelSelector")) {
     return failure(400, "BadRequest", "the emulated API has no label selectors");
@@ -277,29 +280,38 @@ function patchNode(
 ): KubernetesReply {
   const patch = parseJson(body);
   if (patch === undefined) return failure(400, "BadRequest", "the patch is not JSON");
-  const { resourceVersion, labels } = asTree(valueAt(patch, "metadata"));
+  const { resourceVersion, labels, annotations } = asTree(valueAt(patch, "metadata"));
   const { unschedulable, taints } = asTree(valueAt(patch, "spec"));
-  if ([labels, taints, unschedulable].every((field) => field === undefined)) {
+  if ([labels, annotations, taints, unschedulable].every((field) => field === undefined)) {
     return failure(
       422,
       "Invalid",
-      "only labels, taints and spec.unschedulable can be patched here",
+      "only labels, annotations, taints and spec.unschedulable can be patched here",
     );
   }
   if (resourceVersion !== undefined && resourceVersion !== String(node.resourceVersion)) {
     return failure(409, "Conflict", "the object has been modified");
   }
-  const merged = Object.entries({ ...node.metadata.labels, ...asTree(labels) })
-    .flatMap(([key, value]) => typeof value === "string" ? [[key, value] as const] : []);
+  const invalid = annotationError(annotations);
+  if (invalid !== undefined) return invalid;
   const patched = nodes.edit(node.spec.name, {
+    ...annotations !== undefined && { annotations: mergeTexts(node.annotations, annotations) },
     ...unschedulable !== undefined && { unschedulable: unschedulable === true },
     metadata: {
       ...node.metadata,
-      labels: Object.fromEntries(merged),
+      labels: mergeTexts(node.metadata.labels, labels),
       ...taints !== undefined && { taints: withoutRoleTaint(readTaints(asTree(patch))) },
     },
   });
   return json(200, renderNode(patched ?? node, nowMs));
+}
+
+/** In a merge patch, `null` removes a key. */
+function mergeTexts(present: unknown, patch: unknown): Record<string, string> {
+  return Object.fromEntries(
+    Object.entries({ ...asTree(present), ...asTree(patch) })
+      .flatMap(([key, value]) => typeof value === "string" ? [[key, value] as const] : []),
+  );
 }
 
 function versionOf(version: string): unknown {

@@ -235,3 +235,40 @@ Deno.test("pods go to a node with a PreferNoSchedule taint only if no other node
   nodes.edit("two", { unschedulable: true });
   assert.deepEqual(deploy("second"), ["one", "one"]);
 });
+
+Deno.test("a patch merges a node's annotations, which outlast its kubelet's next report", () => {
+  const nodes = tableOf("one");
+  const patch = (annotations: unknown): KubernetesReply =>
+    ask("PATCH", "/api/v1/nodes/one", {
+      nodes,
+      body: JSON.stringify({ metadata: { annotations } }),
+    });
+  patch({ "example.org/a": "1", b: "2" });
+  patch({ b: null, c: "3" });
+  assert.deepEqual([patch({ "a b": "" }).status, patch({ d: 1 }).status], [422, 400]);
+  nodes.silence("one");
+  for (const { spec } of nodes.list()) nodes.register(spec);
+  const { annotations } = bodyOf(ask("GET", "/api/v1/nodes/one", { nodes })).metadata as Tree;
+  assert.deepEqual(annotations, { "example.org/a": "1", c: "3" });
+});
+
+Deno.test("a Lease is created once, and updated only from its current version", () => {
+  const objects = new ObjectTable();
+  const leases = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
+  const send = (method: string, path: string, metadata: Tree = {}, spec: Tree = {}) =>
+    ask(method, path, {
+      objects,
+      body: JSON.stringify({ metadata: { name: "a", ...metadata }, spec }),
+    });
+  assert.equal(send("GET", `${leases}/a`).status, 404);
+  assert.equal(send("POST", leases.replace("kube-system", "missing")).status, 404);
+  assert.equal(send("POST", leases, {}, { renewTime: "2026-01-01T00:00:00.000Z" }).status, 400);
+  const first = bodyOf(send("POST", leases)).metadata as Tree;
+  assert.equal(send("POST", leases).status, 409);
+  assert.equal(send("PUT", `${leases}/a`).status, 422);
+  assert.equal(send("PUT", `${leases}/a`, first, { holderIdentity: "one" }).status, 200);
+  assert.equal(send("PUT", `${leases}/a`, first, { holderIdentity: "two" }).status, 409);
+  assert.deepEqual(bodyOf(send("GET", `${leases}/a`)).spec, { holderIdentity: "one" });
+  assert.equal(send("DELETE", `${leases}/a`).status, 200);
+  assert.equal(send("GET", `${leases}/a`).status, 404);
+});

@@ -14,7 +14,7 @@ const NO_NETWORK = "container runtime network not ready: NetworkReady=false " +
 
 /** The Node object. */
 export function renderNode(node: NodeRecord, nowMs: number) {
-  const { spec } = node;
+  const { spec, annotations = {} } = node;
   const isSilent = node.isUnknown === true;
   const ready = isSilent ? "Unknown" : node.isReady ? "True" : "False";
   const role = spec.isControlPlane ? { "node-role.kubernetes.io/control-plane": "" } : {};
@@ -37,6 +37,7 @@ export function renderNode(node: NodeRecord, nowMs: number) {
         ...role,
         ...node.metadata.labels,
       },
+      ...Object.keys(annotations).length > 0 && { annotations },
     },
     spec: {
       ...(node.unschedulable ? { unschedulable: true } : {}),

@@ -52,6 +52,8 @@ export interface NodeSpec {
 export interface NodeRecord {
   readonly spec: NodeSpec;
   readonly metadata: AppliedMetadata;
+  /** Those that clients have set. */
+  readonly annotations?: Readonly<Record<string, string>>;
   readonly uid: string;
   readonly createdMs: number;
   readonly resourceVersion: number;
@@ -115,7 +117,9 @@ export class NodeTable {
   /** Updates a node and returns it, or `undefined` if it does not exist. */
   edit(
     name: string,
-    changes: Partial<Pick<NodeRecord, "isReady" | "isUnknown" | "unschedulable" | "metadata">>,
+    changes: Partial<
+      Pick<NodeRecord, "isReady" | "isUnknown" | "unschedulable" | "metadata" | "annotations">
+    >,
   ): NodeRecord | undefined {
     const old = this.#nodes.get(name);
     if (old === undefined) return undefined;

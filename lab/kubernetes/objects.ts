@@ -70,6 +70,12 @@ export class ObjectTable {
   readonly changed = createSignal();
   /** For tests: how the pods of a Service answer a path, by `namespace/name`. */
   readonly handlers = new Map<string, (target: string) => KubernetesReply>();
+  /** The resource version of the latest write of a Lease. */
+  lastVersion = 0;
+
+  hasNamespace(name: string): boolean {
+    return /^(?:default|kube-system)$/.test(name) || this.all.has(`Namespace//${name}`);
+  }
 
   list(kind: string, namespace?: string): Tree[] {
     const start = namespace === undefined ? `${kind}/` : `${kind}/${namespace}/`;
@@ -114,10 +120,7 @@ export function answerObjects(
   const key = `${kind}/${namespace ?? ""}/${name}`;
   let object = table.all.get(key);
   if (method === "PATCH") {
-    if (
-      namespace && !/^(?:default|kube-system)$/.test(namespace) &&
-      !table.all.has(`Namespace//${namespace}`)
-    ) {
+    if (namespace && !table.hasNamespace(namespace)) {
       return failure(404, "NotFound", `namespaces "${namespace}" not found`);
     }
     object = asTree(parseJson(request.body));
