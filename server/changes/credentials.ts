@@ -2,7 +2,7 @@
 
 /** Finds the users of credentials, and keeps those that the server stores for one resource. @module */
 
-import { generatedPrefixOf } from "../../controllers/fleet/notifications/generated_spec.ts";
+import { generatedPrefixOf } from "./inline_notification_target.ts";
 import type { Resource } from "../../lib/cosi/resource.ts";
 import type { State } from "../../lib/cosi/state/state.ts";
 import {

@@ -16,6 +16,9 @@ import type { StateCore } from "../../lib/cosi/state/core.ts";
 import type { Config } from "../config/parse_config.ts";
 import { configOrigins } from "./config_origins.ts";
 import { gitSources } from "./git_sources.ts";
+import { firstSchematics } from "./first_schematics.ts";
+import { ownedNodes } from "./owned_nodes.ts";
+import { talosUpgrades } from "./talos_upgrades.ts";
 import { lockGuards } from "./lock_guards.ts";
 import type { Migration } from "./migration.ts";
 import { typedFields } from "./typed_fields.ts";
@@ -39,6 +42,8 @@ const MIGRATIONS: readonly Migration[] = [
   notifications,
   stagedUpgrades,
   configOrigins,
+  firstSchematics,
+  ownedNodes,
   outdatedMasks,
   rebootSlots,
   namedRemovals,
@@ -46,6 +51,7 @@ const MIGRATIONS: readonly Migration[] = [
   rolloutControls,
   typedWaits,
   unfinishedRollouts,
+  talosUpgrades,
   inactiveResources,
   wipeConsents,
 ];

@@ -8,7 +8,7 @@
  */
 
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
-import { configOf } from "../../controllers/fleet/notifications/generated_spec.ts";
+import { revisionOf } from "../../controllers/fleet/notifications/target_status.ts";
 import { refOf } from "../../lib/cosi/resource.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { draftOf, peekResource, putResource } from "../../lib/cosi/typed.ts";
@@ -24,6 +24,7 @@ import {
   NotificationTargetStatus,
 } from "../../resources/notifications/notifications.ts";
 import { putCredential } from "../changes/credentials.ts";
+import { configOf } from "../changes/inline_notification_target.ts";
 import { type Migration, rewrite } from "./migration.ts";
 
 const OWNER = "notifications.TargetController";
@@ -48,6 +49,15 @@ async function removeOrphans(state: StateCore): Promise<void> {
   }
 }
 
+/** Without a revision the target would count as edited, and lose the time since which it reports. */
+function addRevisions(state: StateCore): Promise<number> {
+  return rewrite(state, NotificationTargetStatus, ({ metadata, spec }) => {
+    const target = peekResource(state, NotificationTarget, metadata.id);
+    if (spec.revision !== "" || target === undefined) return undefined;
+    return { spec: { ...spec, revision: revisionOf(target.spec, state), failures: 0, retryMs: 0 } };
+  });
+}
+
 /** Moves credentials to secrets. Outboxes and reported alerts stay as they are. */
 export const notifications: Migration = {
   name: "notifications",
@@ -69,16 +79,17 @@ export const notifications: Migration = {
         return { spec };
       },
     );
-    return targets + await rewrite(state, NotificationSilence, ({ spec: stored }) => {
-      if (stored.duration + stored.until !== "") return undefined;
-      const { target, cluster, machine, events, comment, createdBy, endsMs } = fromBinary(
-        NotificationSilenceSpecSchema,
-        toBinary(NotificationSilence.schema, stored),
-      );
-      const until = new Date(endsMs).toISOString();
-      return {
-        spec: { target, cluster, machine, events, comment, until, runAs: { name: createdBy } },
-      };
-    });
+    return targets + await addRevisions(state) +
+      await rewrite(state, NotificationSilence, ({ spec: stored }) => {
+        if (stored.duration + stored.until !== "") return undefined;
+        const { target, cluster, machine, events, comment, createdBy, endsMs } = fromBinary(
+          NotificationSilenceSpecSchema,
+          toBinary(NotificationSilence.schema, stored),
+        );
+        const until = new Date(endsMs).toISOString();
+        return {
+          spec: { target, cluster, machine, events, comment, until, runAs: { name: createdBy } },
+        };
+      });
   },
 };

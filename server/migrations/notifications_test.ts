@@ -2,6 +2,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { deepEqual, doesNotMatch, ok } from "node:assert/strict";
+import { revisionOf } from "../../controllers/fleet/notifications/target_status.ts";
 import { listResources, peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { isSecretName } from "../../lib/lang/secret_references.ts";
 import {
@@ -65,6 +66,10 @@ Deno.test("targets keep their credentials, status and outbox, and silences their
       { metadata, spec },
     ) => [metadata.owner, spec.dropped, spec.sinceMs]),
     [["notifications.TargetController", 2, 7]],
+  );
+  deepEqual(
+    peekResource(state, NotificationTargetStatus, id)?.spec.revision,
+    revisionOf(spec, state),
   );
   deepEqual(state.snapshot(NotificationMessage).map(({ metadata }) => metadata.id), [`${id}/1`]);
 });

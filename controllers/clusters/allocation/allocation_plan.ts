@@ -238,7 +238,7 @@ function relabellingOf(set: SetResource, { members, unsettledMs, cancelable }: A
     }
     const isSame = sameRecord(labels, node.metadata.labels) &&
       sameRecord(annotations, node.metadata.annotations);
-    return isSame && node.metadata.owner === "" ? [] : [{ id: member.id, labels, annotations }];
+    return isSame ? [] : [{ id: member.id, labels, annotations }];
   };
 }
 

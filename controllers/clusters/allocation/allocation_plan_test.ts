@@ -107,11 +107,6 @@ Deno.test("planAllocation() marks the stages of a removal, and drops stale marks
     [NAMED, "", "", { members: fakeMembers("a"), unsettledMs: 1 }],
     [1, "", "a", { members: fakeMembers("a", false) }],
   ]);
-  const members = fakeMembers("a").map(({ node, ...rest }) => ({
-    ...rest,
-    node: { ...node, metadata: { ...node.metadata, owner: "old" } },
-  }));
-  checkWrites([[1, "", "a", { members }]]);
 });
 
 Deno.test("planAllocation() records whose place a new machine takes", () => {

@@ -138,11 +138,6 @@ export function machineSetNodeController(ports: AllocationPorts): Controller {
     },
     plan: planAllocation,
     act: (set, changes, { facts }) => ports.nodes.write(set, facts.nodes, changes),
-    // Older releases stored nodes that this controller owns. Release them, so that they can be
-    // deleted.
-    finalize: async (_set, { facts: { nodes } }) => {
-      for (const node of nodes) if (node.metadata.owner !== "") await ports.nodes.edit(node, {});
-    },
   });
 }
 

@@ -145,16 +145,6 @@ Deno.test("a set changes from named machines to a class and back without losing 
   }
 });
 
-Deno.test("stored nodes with an owner are kept, and their owner is removed", async () => {
-  await using harness = await prepare(["m1", "m2"]);
-  await harness.create(MachineSet, "w", sized(1), { labels: WORKERS });
-  await harness.create(MachineSetNode, "m2", {}, { labels: IN_SET, owner: NAME });
-  await run(harness);
-  deepStrictEqual(await idsOf(harness), ["m2"]);
-  const { metadata } = await harness.eventually(MachineSetNode, "m2");
-  ok(metadata.owner === "" && LABEL_FROM_CLASS in metadata.labels);
-});
-
 Deno.test("a set reports a missing class, unless its cluster is locked", async () => {
   await using harness = await prepare(["m1"]);
   await harness.create(MachineSet, "w", { machineAllocation: { name: "typo", machineCount: 1 } }, {
@@ -178,15 +168,4 @@ Deno.test("a set that has just lost its class keeps its nodes' labels, for the c
   ok(LABEL_FROM_CLASS in (await harness.eventually(MachineSetNode, "m1")).metadata.labels);
   await harness.update(MachineSetNode, "m1", {}, { labels: IN_SET });
   await harness.eventuallyGone(MachineSetAllocation, "w");
-});
-
-Deno.test("a deleted set gives up the nodes that an older release has stored with an owner", async () => {
-  await using harness = await prepare([]);
-  await harness.create(MachineSet, "w", sized(0), { labels: WORKERS });
-  await run(harness);
-  await harness.stop();
-  await harness.create(MachineSetNode, "m1", {}, { labels: IN_SET, owner: NAME });
-  await harness.teardown(MachineSet, "w");
-  await run(harness);
-  strictEqual((await harness.find(MachineSetNode, "m1"))?.metadata.owner, "");
 });

@@ -43,7 +43,7 @@ export type NodeChange = NodeMarks & Pick<Metadata, "id">;
  * because that change triggers another reconciliation.
  */
 export interface NodePort {
-  /** The basis is the node. Also removes the node's owner. */
+  /** The basis is the node. */
   edit(node: Node, marks: NodeMarks): Promise<void>;
   /** Ends a node's replacement, unless a successor has been added: that would become a surplus. */
   keep(node: Node): Promise<void>;
@@ -72,10 +72,7 @@ export function createNodePort(state: State & StateView): NodePort {
       ...node.metadata,
       ...contentOf({ metadata: { ...node.metadata, ...change } }),
     };
-    await state.update(draftOf(MachineSetNode, metadata, node), {
-      owner: metadata.owner,
-      newOwner: "",
-    });
+    await state.update(draftOf(MachineSetNode, metadata, node));
   };
   const create = ({ id, ...marks }: NodeChange) =>
     createResource(state, MachineSetNode, id, { spec: {}, ...marks }).catch((error) => {

@@ -29,10 +29,9 @@ export function isRunning({ status }: ConfigFacts): boolean {
 /** The stored configuration for the present user inputs, if the machine runs and there is one. */
 export function findKeptConfig(facts: ConfigFacts): string | undefined {
   if (facts.current === undefined || !isRunning(facts)) return undefined;
-  const { data, origin, generationError } = facts.current.spec;
+  const { data, origin } = facts.current.spec;
   const inputs = hashUserInputs(facts);
-  // A cluster that was moved here from an older server has no origin yet.
-  const isSame = origin === undefined ? generationError === "" : origin.inputsSha256 === inputs;
+  const isSame = origin?.inputsSha256 === inputs;
   const kept = isSame ? data : origin?.replacedInputsSha256 === inputs && origin.replaced;
   return kept && kept.length > 0 ? new TextDecoder().decode(kept) : undefined;
 }
@@ -44,10 +43,10 @@ export function withKeptOrder(facts: ConfigFacts, generated: Completed): Complet
   return isReordered(generated.text, text) ? { text, isOutdated: true } : generated;
 }
 
-/** Whether the same inputs of a running machine were refused before, as by an older release. */
+/** Whether the same inputs of a running machine were refused before. */
 export function staysRefused(facts: ConfigFacts, attempt: string): boolean {
   const { generationError, origin } = facts.current?.spec ?? {};
-  return isRunning(facts) && !!generationError && (origin?.refusedSha256 ?? attempt) === attempt;
+  return isRunning(facts) && !!generationError && origin?.refusedSha256 === attempt;
 }
 
 /** The origin of a valid configuration. The replaced one stays until a later one has passed its gate. */

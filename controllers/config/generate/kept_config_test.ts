@@ -4,6 +4,7 @@ import { match, notStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { fakeResource } from "../../../lib/cosi/testing.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
 import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
@@ -14,7 +15,7 @@ import {
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import { bundleToJson } from "../../../talos/config/secrets/bundle.ts";
 import { storedPair } from "../../shared/rotation_steps.ts";
-import { hashUserInputs } from "./config_inputs.ts";
+import { hashAttempt, hashUserInputs } from "./config_inputs.ts";
 import { BUNDLE, factsOf, generateMember, type MemberInputs, textOf } from "./testing_member.ts";
 
 const status = fakeResource(ClusterMachineConfigStatus, "m", { clusterMachineConfigSha256: "a" });
@@ -25,10 +26,15 @@ function older(text: string): string {
   return text.replace("diskQuotaSupport: true", "diskQuotaSupport: false");
 }
 
+/** The origin that the migration records. */
+function migrated(inputs: MemberInputs): { inputsSha256: string } {
+  return { inputsSha256: generateMember(inputs).spec.origin?.inputsSha256 ?? "" };
+}
+
 /** The configuration of an older release, after the first pass of this one. */
 function upgraded(inputs: MemberInputs) {
   const data = new TextEncoder().encode(older(textOf(generateMember(inputs))));
-  const current = fakeResource(ClusterMachineConfig, "m", { data });
+  const current = fakeResource(ClusterMachineConfig, "m", { data, origin: migrated(inputs) });
   return generateMember({ ...inputs, status, current });
 }
 
@@ -100,6 +106,7 @@ Deno.test("a running machine keeps the search domains that an older release has 
   ok(!fresh.includes("- a.test") && appended !== fresh);
   const stored = fakeResource(ClusterMachineConfig, "m", {
     data: new TextEncoder().encode(appended),
+    origin: migrated({ texts }),
   });
   const current = generateMember({ texts, status, current: stored });
   strictEqual(textOf(current), appended);
@@ -120,7 +127,13 @@ Deno.test("a refused patch brings no correction, and neither does its removal", 
 
 Deno.test("a patch that an older release refused waits for an edit", () => {
   const { data } = upgraded({}).spec;
-  let current = fakeResource(ClusterMachineConfig, "m", { data, generationError: "refused" });
+  const machine = fakeResource(ClusterMachine, "m", { kubernetesVersion: "1.34.1" });
+  const origin = { refusedSha256: hashAttempt(machine, factsOf({ texts: [LABEL] })) };
+  let current = fakeResource(ClusterMachineConfig, "m", {
+    data,
+    generationError: "refused",
+    origin,
+  });
   for (const joinToken of ["first", "renewed"]) {
     current = generateMember({ texts: [LABEL], joinToken, status, current });
     strictEqual(current.spec.data, data);

@@ -28,10 +28,7 @@ import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { talosOf } from "../../../resources/talos/compatibility.ts";
-import {
-  ClusterMachineTalosVersion,
-  OfferedTalosVersion,
-} from "../../../resources/talos/talos_version.ts";
+import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { PRESENT_STATUS } from "../../machines/inventory/present_status.ts";
 import { SchematicConfiguration } from "../../../resources/talos/extensions.ts";
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
@@ -71,8 +68,6 @@ const INPUTS = {
   joinConfig: one(MachineJoinConfig),
   running: RUNNING_SCHEMATIC,
   current: one(SchematicConfiguration),
-  /** The schematic that an earlier release, which lacked this controller, chose for the machine. */
-  given: quiet(one(ClusterMachineTalosVersion)),
 };
 
 /** The inputs of the schematic, in addition to the ClusterMachine. */
@@ -166,13 +161,8 @@ function installerCheck(
     });
 }
 
-/**
- * The settings that the stored schematic was made for. Settings that an earlier release ignored
- * cause no reboot.
- */
-function storedSettingsKey({ current, given, requested }: ChangeFacts): string {
-  if (current === undefined && given === undefined) return "";
-  return current?.spec.settingsHash ?? settingsKey(requested);
+function storedSettingsKey({ current }: ChangeFacts): string {
+  return current?.spec.settingsHash ?? "";
 }
 
 function hasChanged(facts: ChangeFacts): boolean {
@@ -274,7 +264,7 @@ function planChange(
   if (cluster === undefined || !hasChanged(facts)) {
     const plan = planSchematicConfiguration(machine, facts, template);
     if (plan.kind !== "write") return plan;
-    const isFirst = current === undefined && facts.given === undefined && !plan.action;
+    const isFirst = current === undefined && !plan.action;
     const missing = isFirst ? facts.whyMissing?.(plan.spec.schematicId ?? "") : undefined;
     if (missing !== undefined) {
       return wait(UpgradeReason.SchematicUnavailable(missing), { retryAfterMs: ASK_AGAIN_MS });
@@ -314,7 +304,7 @@ export function planSchematicConfiguration(
   facts: SchematicFacts,
   template: InstallerTemplate | undefined,
 ): Plan<typeof SchematicConfiguration, MakeSchematic> {
-  const { cluster, status, joinConfig, running, current, given } = facts;
+  const { cluster, status, joinConfig, running, current } = facts;
   if (cluster === undefined) {
     return wait(ClusterReason.ParentNotFound("cluster", labels[LABEL_CLUSTER] ?? ""));
   }
@@ -327,7 +317,6 @@ export function planSchematicConfiguration(
   if (current !== undefined && (made === undefined || isInstalled)) {
     return { kind: "write", labels, spec: { ...current.spec, talosVersion } };
   }
-  if (current === undefined && given !== undefined) return decided(given.spec.schematicId);
   if (status?.spec.schematic === undefined) {
     return wait(MachineReason.WaitingForMachineData("extensions"));
   }

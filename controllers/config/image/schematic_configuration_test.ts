@@ -18,7 +18,6 @@ import {
 import { MachineJoinConfig } from "../../../resources/link/join_config.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { TalosExtensionStatus, TalosVersion } from "../../../resources/talos_cache/runtime.ts";
-import { ClusterMachineTalosVersion } from "../../../resources/talos/talos_version.ts";
 import {
   ExtensionsConfiguration,
   SchematicConfiguration,
@@ -144,7 +143,6 @@ function plan(
     joinConfig: fakeResource(MachineJoinConfig, ID, { config: { kernelArgs: KERNEL_ARGS } }),
     running: "customization: {}\n",
     current: undefined,
-    given: undefined,
     offered: undefined,
     ...changes,
   }, template);
@@ -163,9 +161,6 @@ Deno.test("planSchematicConfiguration() needs a factory only where an image must
     "a site's own images": plan({}, { template: () => "registry.example/installer:v1.12.11" }),
     "an installer that copies arguments": plan({}, { version: "1.9.5" }),
     "an installed machine": plan({ status: installed }),
-    "a cluster from before": plan({
-      given: fakeResource(ClusterMachineTalosVersion, ID, { schematicId: RUNNING }),
-    }),
   };
   deepStrictEqual(
     Object.entries(cases).map(([what, decision]) => [
@@ -276,20 +271,6 @@ Deno.test("kernel arguments are refused for a machine that would not boot with t
   await using harness = await startBoard(fakeFactory(), "v1.11");
   await harness.create(KernelArgs, ID, { args: ["nosmt"] });
   match(await decision(harness), /command line of its image/);
-});
-
-Deno.test("settings that an earlier release ignored change no image", async () => {
-  await using harness = startHarness(
-    schematicConfigurationController({
-      schematics: fakeFactory(),
-      installImages: { factoryHost: "", template: undefined },
-    }),
-  );
-  await harness.create(Cluster, "c", { talosVersion: "1.12.11" });
-  await harness.create(ExtensionsConfiguration, "all", { extensions: ["zfs"] }, IN_CLUSTER);
-  await harness.create(ClusterMachineTalosVersion, ID, { schematicId: RUNNING });
-  await harness.create(ClusterMachine, ID, {}, IN_CLUSTER);
-  strictEqual(await decision(harness), "a 1.12.11");
 });
 
 Deno.test("an installed image loses its join token with the next upgrade, and not before", async () => {

@@ -14,7 +14,7 @@ import type { Reason } from "../../../lib/base/reason.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { every, type FactsOf, onDemand, one, unread } from "../../../lib/cosi/inputs.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
-import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
+import { refOf, type Resource, type SpecOf } from "../../../lib/cosi/resource.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { credentialId, valueForCa } from "../../../resources/config/credentials.ts";
@@ -129,20 +129,23 @@ export function targetStatusController(ports: NotificationPorts): Controller {
   });
 }
 
+/** Identifies the settings of a target and the versions of its secrets. */
+export function revisionOf(spec: SpecOf<typeof NotificationTarget>, state: Facts["state"]): string {
+  const versions = secretIdsOf(spec).map((id) =>
+    state.peek(refOf(ConfigSecret, id))?.metadata.version
+  );
+  return createHash("sha256").update(JSON.stringify([spec, versions])).digest("hex").slice(0, 16);
+}
+
 function planRound(
   { metadata, spec }: Resource<typeof NotificationTarget>,
   { current, state, nowMs }: Facts,
 ): Plan<typeof NotificationTargetStatus, Round> {
   const settings = settingsOf(spec);
-  const versions = secretIdsOf(spec).map((id) =>
-    state.peek(refOf(ConfigSecret, id))?.metadata.version
-  );
-  const revision = createHash("sha256").update(JSON.stringify([spec, versions])).digest("hex")
-    .slice(0, 16);
+  const revision = revisionOf(spec, state);
   const status = { ...create(NotificationTargetStatus.schema, current?.spec), revision };
   if (current?.spec.revision !== revision) {
-    // A status from release 0.2.0 has a time, but no revision.
-    if (current?.spec.revision !== "") status.sinceMs = nowMs;
+    status.sinceMs = nowMs;
     status.failures = status.retryMs = 0;
   }
   let target: Round["target"];

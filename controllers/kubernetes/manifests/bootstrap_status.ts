@@ -52,7 +52,7 @@ export function bootstrapManifestStatusController(ports: Ports): Controller {
     output: KubernetesUpgradeManifestStatus,
     keepsPrimary: false,
     gather: async ({ metadata: { id }, spec }, reader, { inputs: { current, nowMs }, signal }) => {
-      const last = lastComparison(current, spec.version);
+      const last = lastComparison(current);
       const own = await findAddons(id, current?.spec.addons ?? [], reader, { ...ports, signal });
       if (spec.knownVersions.length === 0 || spec.activity !== "") {
         return { own, comparison: { ...IN_SYNC, atMs: 0, version: "" } };
@@ -92,15 +92,15 @@ export function bootstrapManifestStatusController(ports: Ports): Controller {
   });
 }
 
-/** An older release stored neither the version nor the objects, so its differences are found again. */
-function lastComparison(status: Found<typeof KubernetesUpgradeManifestStatus>, version: string) {
-  const { outOfSync = 0, lastFatalError = "", comparedAt, comparedVersion } = status?.spec ?? {};
+function lastComparison(status: Found<typeof KubernetesUpgradeManifestStatus>) {
+  const { outOfSync = 0, lastFatalError = "", comparedAt, comparedVersion = "" } = status?.spec ??
+    {};
   return {
     outOfSync,
     lastFatalError,
     objects: status?.metadata.annotations[ANNOTATION_OUT_OF_SYNC] ?? "",
     atMs: instantMs(comparedAt),
-    version: comparedVersion || (outOfSync === 0 ? version : ""),
+    version: comparedVersion,
   };
 }
 

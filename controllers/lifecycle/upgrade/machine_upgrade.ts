@@ -23,7 +23,6 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import {
   ClusterMachine,
-  ClusterMachineIdentity,
   ClusterMachineStatus,
 } from "../../../resources/cluster/cluster_machine.ts";
 import {
@@ -43,7 +42,6 @@ import { SchematicConfiguration } from "../../../resources/talos/extensions.ts";
 import { OfferedTalosVersion, UpgradeRollout } from "../../../resources/talos/talos_version.ts";
 import { parseContract } from "../../../talos/config/contract.ts";
 import type { VersionChange } from "./rejections.ts";
-import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
 import { RUNS_SIGNED_IMAGE } from "../../config/image/running_image.ts";
 import type { SchematicPort } from "../../config/image/schematic_change.ts";
 import {
@@ -54,7 +52,6 @@ import {
 } from "../../config/install/install_image.ts";
 import { WRITTEN_NODE_TOKEN } from "../../machines/inventory/written_node_token.ts";
 import { PRESENT_STATUS } from "../../machines/inventory/present_status.ts";
-import type { NodeReference } from "../../rollout/disruption/drain.ts";
 import { isApplied } from "../../safety/config_risk/machine_facts.ts";
 import { hasOwnImage } from "../../safety/risk/image_change.ts";
 import { createSchematicReader } from "../../safety/risk/schematic_texts.ts";
@@ -115,7 +112,6 @@ const INPUTS = {
     (spec) => [spec?.orderedDownSince !== undefined, spec?.outOfService && spec.ready],
   ),
   told: RUNNING_CONFIG_STATUS,
-  identity: quiet(one(ClusterMachineIdentity)),
   status: PRESENT_STATUS,
   nodeToken: WRITTEN_NODE_TOKEN,
   live: LIVE_STATUS,
@@ -127,7 +123,6 @@ const INPUTS = {
   boot: quiet(BOOT_JOIN_CA),
   signed: quiet(RUNS_SIGNED_IMAGE),
   ...UPGRADE_RISK_INPUTS,
-  ...KUBERNETES_TARGET_INPUTS,
 };
 
 /** High, so that a slow image pull on one machine does not delay other machines. */
@@ -247,7 +242,6 @@ async function gatherFacts(
     drainTimeoutMs: settings.drainTimeoutMs,
     isPowerCycle: settings.rebootMode === "powercycle",
     hasPinnedEtcd: () => pinsEtcdImage(config()),
-    node: await findNode(cluster.metadata.id, inputs, reader),
     ...installerFacts(inputs, contract, source),
   };
 }
@@ -280,16 +274,4 @@ function installerFacts(
         source.template,
       ),
   };
-}
-
-/** The machine's node. Absent if it needs no uncordon. */
-async function findNode(
-  clusterId: string,
-  { current, identity }: FactsOf<typeof INPUTS>,
-  reader: ReaderOf<typeof INPUTS>,
-): Promise<NodeReference | undefined> {
-  const name = identity?.spec.nodename ?? "";
-  if (name === "" || !current?.spec.cordoned) return undefined;
-  const cluster = await findKubernetesTarget(clusterId, reader);
-  return cluster && { cluster, name };
 }

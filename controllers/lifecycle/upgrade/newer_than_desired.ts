@@ -27,12 +27,10 @@ export function findExternalVersion(
   seen: ReportedImage,
   desired: Image,
 ): string {
-  const { installed, externalVersion, rounds, failure, needsReinstall } = record;
+  const { installed, externalVersion, needsReinstall } = record;
   const { talos } = identify({ ...seen, schematic: undefined }, installed, desired);
   if (installed === undefined || talos === desired.talos) return "";
   // A machine that needs a reinstallation can boot this server's failed upgrade again.
   const hasRisen = isLowerVersion(installed.talos, talos) && !needsReinstall;
-  // Older servers have recorded only the failure.
-  const wasReported = rounds === 0 && failure !== "" && isLowerVersion(desired.talos, talos);
-  return hasRisen || wasReported || talos === externalVersion ? talos : "";
+  return hasRisen || talos === externalVersion ? talos : "";
 }

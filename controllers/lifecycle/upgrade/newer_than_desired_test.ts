@@ -12,7 +12,6 @@ Deno.test("findExternalVersion() finds only another tool's upgrade of a member",
   const cases = [
     ["upgraded as a member", { installed: OLD }, OLD, NEW.talos],
     ["remembered", { installed: NEW, externalVersion: NEW.talos }, OLD, NEW.talos],
-    ["recorded by an older server", { installed: NEW, failure: "newer" }, OLD, NEW.talos],
     ["the cluster has followed", { installed: NEW, externalVersion: NEW.talos }, NEW, ""],
     ["joining", {}, OLD, ""],
     ["joined with that version", { installed: NEW }, OLD, ""],

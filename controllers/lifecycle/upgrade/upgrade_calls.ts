@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Makes the Talos and Kubernetes calls of an upgrade. Every call is idempotent, and its errors are
+ * Makes the Talos calls of an upgrade. Every call is idempotent, and its errors are
  * stored in the upgrade's status instead of being thrown.
  *
  * @module
@@ -11,14 +11,12 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import { redactParameters } from "../../../lib/base/redact.ts";
-import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import { isOlderRelease, parseRelease } from "../../../lib/lang/version.ts";
 import type { MachineUpgradeSpec } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { etcdDowngradeFor } from "../../../resources/talos/compatibility.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import type { UpgradeCalls, UpgradeParameters } from "../../../talos/upgrade.ts";
 import { isTalosReady } from "../../rollout/gate/return_plan.ts";
-import { type NodeReference, setCordoned } from "../../rollout/disruption/drain.ts";
 import type { Image } from "../../config/image/system_image.ts";
 import {
   type Changes,
@@ -35,7 +33,6 @@ import { UNCHECKED } from "../../rollout/disruption/final_check.ts";
 /** The external dependencies of an upgrade. */
 export interface UpgradePorts {
   readonly talos: UpgradeCalls;
-  readonly kubernetes: Pick<KubernetesApi, "setUnschedulable">;
   /** Reads the last lines of the redacted kernel log, from the current or the previous boot. */
   readonly lastLogLines: (
     machine: string,
@@ -45,12 +42,10 @@ export interface UpgradePorts {
   readonly clock: Pick<Clock, "nowMs">;
 }
 
-/** The machine and node that the calls address. */
+/** The machine that the calls address. */
 export interface CallFacts extends UpgradeFacts {
   readonly target: TalosTarget;
   readonly isPowerCycle: boolean;
-  /** Set if an earlier release has cordoned the node for this upgrade. */
-  readonly node: NodeReference | undefined;
   readonly referenceOf: (image: Image) => string;
   /** Whether the machine configuration sets extra kernel arguments for the installer. */
   readonly hasInstallArgs: () => boolean;
@@ -92,8 +87,8 @@ async function makeCall(
   facts: CallFacts,
   signal: AbortSignal,
 ): Promise<Changes> {
-  const { talos, kubernetes, clock } = ports;
-  const { target, node, check = UNCHECKED } = facts;
+  const { talos, clock } = ports;
+  const { target, check = UNCHECKED } = facts;
   const next = (event: UpgradeEvent): Changes => transition(record.step, event, clock.nowMs());
   switch (call) {
     case "pull":
@@ -125,8 +120,6 @@ async function makeCall(
       });
       return next("rebootAccepted");
     case "cleanUp":
-      if (record.cordoned && node !== undefined) await setCordoned(kubernetes, node, false, signal);
-      if (!isTalosReady(facts.live)) return { cordoned: false };
       if (record.hasFallback) await talos.dropFallback(target, { signal });
       if (record.cancelsEtcdDowngrade) {
         // Usually no downgrade is enabled, which Talos reports as an error without a code.
@@ -134,7 +127,7 @@ async function makeCall(
           if (signal.aborted || TRANSIENT.includes(codeOf(error) ?? "")) throw error;
         });
       }
-      return { cordoned: false, hasFallback: false, cancelsEtcdDowngrade: false };
+      return { hasFallback: false, cancelsEtcdDowngrade: false };
     case "readLog":
     case "readLogBefore":
       return { log: await ports.lastLogLines(target.machineId, call === "readLogBefore", signal) };

@@ -3,7 +3,6 @@
 import { create } from "@bufbuild/protobuf";
 import { match, strictEqual } from "node:assert/strict";
 import { CodedError } from "../../../lib/base/errors.ts";
-import { Secret } from "../../../lib/base/redact.ts";
 import {
   MachineUpgradeSpec_Step as Step,
   MachineUpgradeSpecSchema,
@@ -26,10 +25,6 @@ function running(...unmet: string[]): CallFacts["live"] {
 /** A control plane that rolls back from Talos 1.14 to 1.13. */
 const FACTS: Partial<CallFacts> = {
   target: { machineId: "m", address: "fdae::2", boot: "1" },
-  node: {
-    name: "node-1",
-    cluster: { cluster: "c", endpoints: [], authority: { crt: "", key: new Secret("") } },
-  },
   seen: { talos: "1.14.0", schematic: undefined },
   wanted: { version: "1.13.9", talos: "1.13.9", schematic: "" },
   live: running(),
@@ -39,10 +34,7 @@ const FACTS: Partial<CallFacts> = {
 async function repeat(
   call: UpgradeCall,
   initial: Changes,
-  ports: {
-    talos?: Partial<UpgradePorts["talos"]>;
-    kubernetes?: Partial<UpgradePorts["kubernetes"]>;
-  },
+  ports: { talos?: Partial<UpgradePorts["talos"]> },
   facts: Partial<CallFacts> = {},
 ): Promise<Changes> {
   const allPorts = { clock: { nowMs: () => 0 }, ...ports } as UpgradePorts;

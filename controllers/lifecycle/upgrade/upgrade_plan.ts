@@ -94,10 +94,7 @@ function changed(record: MachineUpgradeSpec, changes: Changes): MachineUpgradeSp
   return create(MachineUpgradeSpecSchema, { ...fields, ...changes });
 }
 
-/**
- * A machine that was installed by an earlier release is not upgraded until a user changes its
- * image.
- */
+/** A machine that is configured already is not upgraded until a user changes its image. */
 function firstRecord({ isConfigured, first, wanted }: UpgradeFacts): MachineUpgradeSpec {
   return create(
     MachineUpgradeSpecSchema,

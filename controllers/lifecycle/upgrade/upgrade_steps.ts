@@ -309,10 +309,9 @@ function recover(
   return { changes: { obstacle, error: "" }, retryAfterMs: isUndone ? HEALTH_POLL_MS : REQUEUE_MS };
 }
 
-/** Whether the fallback, an etcd downgrade or the cordon of an earlier release is still active. */
+/** Whether the fallback or an etcd downgrade is still active. */
 export function needsCleanUp(record: MachineUpgradeSpec, facts: UpgradeFacts): boolean {
-  return record.cordoned ||
-    (record.hasFallback || record.cancelsEtcdDowngrade) && isTalosReady(facts.live);
+  return (record.hasFallback || record.cancelsEtcdDowngrade) && isTalosReady(facts.live);
 }
 
 function release(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision {

@@ -212,12 +212,12 @@ Deno.test("an uncordoned node is no longer drained, and only a cordoned one keep
   deepStrictEqual([idOf(true), idOf(false)], ["d", "t@1"]);
 });
 
-Deno.test("an operation counts as started only if its call is sent, or it was found in progress", () => {
+Deno.test("an operation counts as started only if its call is sent, or a migration has said so", () => {
   const hasStarted = (fields: Fields, step: UpgradeStep) =>
     written(fields, upgradeAt(step)).spec.hasStarted;
   const first = { step: Step.UNCORDON };
   strictEqual(hasStarted(first, UpgradeStep.DRAIN), false);
-  strictEqual(hasStarted(first, UpgradeStep.PREPARE_ETCD), true);
+  strictEqual(hasStarted(first, UpgradeStep.PREPARE_ETCD), false);
   strictEqual(hasStarted(READY, UpgradeStep.PREPARE_ETCD), false);
   strictEqual(hasStarted({ ...READY, hasStarted: true }, UpgradeStep.PREPARE_ETCD), true);
   strictEqual(hasStarted(READY, UpgradeStep.RETURN), true);

@@ -124,7 +124,7 @@ export function planDisruption(
   const isNewRemoval = !isOver && first.purpose === Purpose.REMOVAL &&
     !stored.tickets.includes(first.operationId);
   // Its budget slot has waived the health checks and the maintenance window. An operation that has
-  // started keeps the cordon, because a new record would let it go on without a drain.
+  // started keeps the cordon.
   const isWaived = record.cordoned && record.isCordonedAsBroken &&
     !operations.some(({ hasStarted }) => hasStarted);
   if (isPending && hasRecovered && isWaived && !isCordonRequested(facts)) {
@@ -183,9 +183,8 @@ function observe(
   return {
     purpose: operations[0]?.purpose ?? Purpose.UNSPECIFIED,
     tickets: operations.map(({ operationId }) => operationId),
-    // An earlier release has started operations without a record.
     hasStarted: operations.some(({ hasStarted, isSent }) =>
-      hasStarted && (isSent || isNew || stored.hasStarted)
+      hasStarted && (isSent || stored.hasStarted)
     ),
     ...condition?.times,
     ...observeCordon(stored, facts),

@@ -43,7 +43,7 @@ async function isOngoing(
   for (const { metadata: { id }, spec } of members.summaries.filter(staysInCluster)) {
     const isLost = spec.silentSince !== undefined && nowMs - instantMs(spec.silentSince) >= LOST_MS;
     if (settled.has(id) || isLost || spec.lastConfigError !== "") continue;
-    // Right after the upgrade from an older release, a machine has no record.
+    // A machine that has just joined has no record.
     const records = (await reader.find(MachineRolloutStatus, id))?.spec;
     const isQueued = records ? queuedRollouts(records, "config").length > 0 : !spec.configUpToDate;
     if (isQueued) return true;

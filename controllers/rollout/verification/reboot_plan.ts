@@ -136,7 +136,6 @@ function begin({ metadata }: Member, reboot: MachineDisruptionSpec, facts: Reboo
   });
   const isFollower = reboot.purpose === Purpose.UPGRADE && !isFirstOfSet &&
     !(LABEL_CONTROL_PLANE_ROLE in metadata.labels);
-  // An older server may have started the operation.
   if (isFollower || reboot.hasStarted || reboot.reboot || isSkipped("network", skipped)) {
     return { spec };
   }

@@ -5,7 +5,7 @@ import { create } from "@bufbuild/protobuf";
 import { Webhook } from "standardwebhooks";
 import { systemClock } from "../../../lib/base/clock.ts";
 import { detailOf, formatError } from "../../../lib/base/errors.ts";
-import { configOf } from "../../../controllers/fleet/notifications/generated_spec.ts";
+import { configOf } from "../../changes/inline_notification_target.ts";
 import {
   NotificationMessageSpecSchema,
   NotificationSettingsSchema,

@@ -10,10 +10,7 @@ import { createKeyedLock } from "../../../lib/base/keyed_lock.ts";
 import { retryOnConflict } from "../../../lib/base/retry.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import type { Scan } from "../../../controllers/fleet/alerts/scan.ts";
-import {
-  configOf,
-  generatedPrefixOf,
-} from "../../../controllers/fleet/notifications/generated_spec.ts";
+import { configOf, generatedPrefixOf } from "../../changes/inline_notification_target.ts";
 import { Outbox } from "../../../controllers/fleet/notifications/outbox.ts";
 import type { AccessPolicy } from "../../../lib/cosi/remote/access_policy.ts";
 import type { StateCore } from "../../../lib/cosi/state/core.ts";

@@ -5,7 +5,7 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { virtualClock } from "../../../lib/base/testing_clock.ts";
 import type { Expiry } from "../../../controllers/fleet/alerts/server.ts";
-import { configOf } from "../../../controllers/fleet/notifications/generated_spec.ts";
+import { configOf } from "../../changes/inline_notification_target.ts";
 import { Outbox } from "../../../controllers/fleet/notifications/outbox.ts";
 import { silenceStatusController } from "../../../controllers/fleet/notifications/silence_status.ts";
 import { targetStatusController } from "../../../controllers/fleet/notifications/target_status.ts";

@@ -4,12 +4,12 @@
 
 import { create } from "@bufbuild/protobuf";
 import { createHash } from "node:crypto";
-import { printDuration } from "../../../lib/lang/duration.ts";
+import { printDuration } from "../../lib/lang/duration.ts";
 import {
   type NotificationSettings,
   NotificationTargetConfigSchema,
-} from "../../../proto/gen/batuta/notification_pb.ts";
-import { originOf } from "../../../resources/config/credentials.ts";
+} from "../../proto/gen/batuta/notification_pb.ts";
+import { originOf } from "../../resources/config/credentials.ts";
 
 /** The spec for settings and credentials, and the values of the secrets that it names. */
 export function configOf(name: string, settings: NotificationSettings, { url = "", secret = "" }) {
