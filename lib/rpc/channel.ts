@@ -294,6 +294,11 @@ class LazyChannel implements Channel {
     }
     const starting: Starting = { settle: undefined };
     const session = this.#startSession(stream, starting);
+    if (this.#options.trustsAlpn && "alpn" in stream && stream.alpn === "h2") {
+      this.#session = session;
+      void session.run();
+      return session;
+    }
     await new Promise<void>((resolve, reject) => {
       const onAbort = (): void => session.close(signal.reason);
       signal.addEventListener("abort", onAbort);

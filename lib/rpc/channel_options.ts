@@ -34,6 +34,11 @@ export interface ChannelOptions extends CallChannel {
   readonly probeTimeoutMs?: number;
   /** Postpones a probe beyond `keepaliveMs` while this returns false. */
   readonly isProbeDue?: ((silentMs: number) => boolean) | undefined;
+  /**
+   * Sends calls as soon as TLS has agreed on HTTP/2, which saves the round trip for the peer's
+   * settings. A peer that fails after the handshake then fails the calls, and not the dial.
+   */
+  readonly trustsAlpn?: boolean;
   readonly limits?: Partial<Limits>;
   readonly userAgent?: string;
   readonly log?: Logger;

@@ -88,6 +88,30 @@ function channelTo(port: number, options: Partial<ChannelOptions> = {}): Channel
   });
 }
 
+Deno.test("createChannel() sends a call before it has read anything, if it trusts ALPN", async () => {
+  const called = Promise.withResolvers<void>();
+  const unary = (request: Uint8Array): Uint8Array => (called.resolve(), request);
+  const running = start(0, { services: [rawService("test.Echo", { Echo: { unary } })] });
+  const { port } = running.listener;
+  const channel = channelTo(port, {
+    trustsAlpn: true,
+    dialTimeoutMs: 10_000,
+    async dial(signal) {
+      const stream = await dialTcp({ hostname: "127.0.0.1", port, signal });
+      return {
+        alpn: "h2",
+        read: (buffer) => called.promise.then(() => stream.read(buffer)),
+        write: (data) => stream.write(data),
+        closeWrite: () => stream.closeWrite(),
+        close: () => stream.close(),
+      };
+    },
+  });
+  assert.deepEqual([...await channel.rawCall(ECHO, Uint8Array.of(7))], [7]);
+  channel.close();
+  await stop(running);
+});
+
 Deno.test("createChannel() dials with its first call, and again after the server was restarted", async () => {
   const first = start();
   const { port } = first.listener;
