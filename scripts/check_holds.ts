@@ -49,6 +49,7 @@ const SOURCES: readonly Source[] = [
       "server/json_api/cluster_lock.ts",
       "server/services/move/",
       "server/services/operations/",
+      "server/view/lists/warnings.ts",
       "server/view/preview/owners.ts",
       "server/view/remedies/owned_changes.ts",
     ],

@@ -44,6 +44,8 @@ const SERVICES: Readonly<
   "batuta.TokenService": { Create: "Admin", List: "Admin", Revoke: "None", Exchange: "nothing" },
   "batuta.TrialService": "None",
   "batuta.WorkloadService": "None",
+  "batuta.view.v1.ListService": "None",
+  "batuta.view.v1.NameService": "None",
   "batuta.view.v1.ViewService": "None",
   "batuta.view.v1.PreviewService": "None",
   "auth.AuthService": {
@@ -118,6 +120,9 @@ const WITHOUT_ACCOUNTS =
 const STATE_OPERATIONS =
   /^\/batuta\.MachineOperationService\/(?:Lock|Unlock|Replace|CancelReplacement|Wipe|Release|Readopt)$/;
 
+/** These answer from the caller's own reads of the state, so whoever may read it may call them. */
+const STATE_READS = /^\/batuta\.view\.v1\.(?:List|Name)Service\//;
+
 function own<T>(table: Readonly<Record<string, T>>, key: string): T | undefined {
   return Object.hasOwn(table, key) ? table[key] : undefined;
 }
@@ -137,10 +142,10 @@ export function pageRequirement(path: string): AccessRequirement | undefined {
 
 /** Whether infrastructure providers may call the method. */
 export function isProviderMethod(path: string): boolean {
-  return PROVIDER_METHODS.test(path);
+  return PROVIDER_METHODS.test(path) || STATE_READS.test(path);
 }
 
 /** Whether clients on other hosts may call the method when authentication is disabled. */
 export function isServedUnauthenticated(path: string): boolean {
-  return WITHOUT_ACCOUNTS.test(path) || STATE_OPERATIONS.test(path);
+  return WITHOUT_ACCOUNTS.test(path) || STATE_OPERATIONS.test(path) || STATE_READS.test(path);
 }

@@ -12,10 +12,14 @@
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { shellWord } from "../../lib/base/shell.ts";
 import type { State } from "../../lib/cosi/state/state.ts";
-import { findResources } from "../../lib/cosi/typed.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
 import { readContexts } from "./login/contexts.ts";
-import { listDefinitions, matchType, shortNameOf } from "./resource/type_names.ts";
+import { listDefinitions } from "./resource/type_names.ts";
+import { shortNameOf } from "../../resources/text/type_names.ts";
+import { NameService } from "../../proto/gen/batuta/names_pb.ts";
+import { channelOf } from "../../lib/cosi/remote/client.ts";
+import { createClient } from "../../lib/rpc/client.ts";
+import { codeOf } from "../../lib/base/errors.ts";
 import { usageError } from "../usage.ts";
 
 const SCRIPTS: Readonly<Record<string, string>> = {
@@ -75,20 +79,21 @@ async function completeType(state: State): Promise<readonly string[]> {
 }
 
 async function completeId(state: State, word: string): Promise<readonly string[]> {
-  const match = matchType(word, await listDefinitions(state));
-  if (match.kind !== "one") return [];
-  const { type, namespace } = match.definition;
+  const kind = await createClient(NameService, channelOf(state)).findResources({ type: word })
+    .catch((error) => {
+      if (codeOf(error) !== "invalidArgument") throw error;
+    });
+  if (kind === undefined) return [];
+  const { type, namespace } = kind;
   // Bash expands each candidate, so an ID such as `$(…)` would run as a command.
   return (await state.list({ namespace, type })).map(({ metadata }) => metadata.id)
     .filter((id) => shellWord(id) === id);
 }
 
 async function completeMachine(state: State): Promise<readonly string[]> {
-  const { MachineStatus } = await import("../../resources/machine/machine.ts");
+  const { machines } = await createClient(NameService, channelOf(state)).listHostNames({});
   // The shell expands each candidate, and a machine chooses its own hostname.
-  return (await findResources(state, MachineStatus)).map(({ metadata, spec }) =>
-    spec.network?.hostname.match(/^\w[\w.-]*$/)?.[0] ?? metadata.id
-  );
+  return machines.map(({ id, hostName }) => hostName.match(/^\w[\w.-]*$/)?.[0] ?? id);
 }
 
 /** The source of candidates for each name of an argument or of an option's value. */

@@ -26,6 +26,7 @@ import {
   selectServer,
   serverOf,
 } from "./endpoint.ts";
+import type { KeptChannel } from "./kept_channel.ts";
 import { findContextOf, getContext, type Login } from "./login/contexts.ts";
 import { findKeyCa, findKeyVariable, findSigner, openLogin } from "./login/credentials.ts";
 
@@ -33,6 +34,8 @@ import { findKeyCa, findKeyVariable, findSigner, openLogin } from "./login/crede
 export type ConnectOptions = {
   /** Set for a command with `--wait`. */
   readonly subjects?: Subjects | undefined;
+  /** Set for a command that has steps after its action. */
+  readonly keptChannel?: KeptChannel | undefined;
   /** Replaces the network for a server in the same process. No command line can set it. */
   readonly openLocalChannel?: (() => Channel) | undefined;
   readonly endpoint?: string | undefined;
@@ -89,6 +92,7 @@ export async function connectTo(
     // Includes loading the TLS code and the CA store, which takes seconds on a busy machine.
     dialTimeoutMs: 20_000,
     keepaliveMs: 30_000,
+    trustsAlpn: true,
     sign: signer?.sign,
     onReplyHeaders: (headers) => {
       const warning = headers.get(WARNING_HEADER);
@@ -152,22 +156,24 @@ export async function openChannel(options: ConnectOptions): Promise<Channel> {
   }
 }
 
-/** Connects, runs `work` with the server's state, and closes the connection. */
+/** Connects, runs `work` with the server's state, and closes or keeps the connection. */
 export async function withState<T>(
   options: ConnectOptions,
   work: (state: State, channel: Channel) => Promise<T>,
 ): Promise<T> {
-  const { subjects } = options;
-  const channel = Object.assign(await openChannel(options), { subjects });
+  const { subjects, keptChannel } = options;
+  const channel = Object.assign(keptChannel?.take() ?? await openChannel(options), { subjects });
   try {
-    return await work(Object.assign(createRemoteState(channel), { subjects }), channel);
+    const result = await work(Object.assign(createRemoteState(channel), { subjects }), channel);
+    if (keptChannel === undefined) channel.close();
+    else keptChannel.keep(channel);
+    return result;
   } catch (cause) {
+    channel.close();
     if (codeOf(cause) !== "unauthenticated") throw cause;
     if (findKeyVariable() !== undefined && !usesOwnLogin(options)) throw cause;
     const message = `Not logged in; run "${sh`batuta ctl login ${serverOf(options)}`}"`;
     throw new CodedError("unauthenticated", message, { cause });
-  } finally {
-    channel.close();
   }
 }
 

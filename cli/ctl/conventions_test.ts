@@ -5,20 +5,10 @@
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual, throws } from "node:assert/strict";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { ctlCommand } from "./command.ts";
-import { listLeaves, printsData } from "./testing.ts";
+import { ACTIONS, listLeaves, printsData } from "./testing.ts";
 import { timeoutOption } from "./wait_options.ts";
 
 const LEAVES = listLeaves();
-
-/** The names of the commands that change something. Any other command counts as one that reads. */
-const ACTIONS =
-  `accept adopt readopt apply approve bucket cordon create defragment delete drain edit
-  install patch
-  key link lock login logout make-default offer pause power-cycle power-on readmit reboot
-  recover reject release rename renew replace reset-token restart-service restore resume revert
-  revoke rotate scale set set-role shutdown silence skip split sync test uncordon unlock
-  out-of-service return-to-service defragment
-  move undo unrevoke update-images upgrade use wipe withdraw`.split(/\s+/);
 
 /** These write a file or speak a protocol of another program. */
 const FOR_OTHER_PROGRAMS = [

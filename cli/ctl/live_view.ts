@@ -7,6 +7,8 @@ import { CodedError, codeOf } from "../../lib/base/errors.ts";
 import { backoffMs } from "../../lib/base/retry.ts";
 import type { LiveView, Ref, Resource, ResourceType } from "../../lib/cosi/resource.ts";
 import type { Selection, State, StateEvent } from "../../lib/cosi/state/state.ts";
+import type { Calls } from "../../lib/rpc/client.ts";
+import { channelOf, type RemoteState } from "../../lib/cosi/remote/client.ts";
 import { decoded } from "../../lib/cosi/typed.ts";
 
 const BACKOFF = { initialMs: 100, maximumMs: 2_000 };
@@ -20,7 +22,7 @@ export function isServerAway(error: unknown): boolean {
 }
 
 /** A state whose reads wait for a restarting server, until a time or until the signal aborts. */
-export function acrossRestarts(state: State, untilMs: number, signal?: AbortSignal): State {
+export function acrossRestarts(state: State, untilMs: number, signal?: AbortSignal): RemoteState {
   const retried = async <T>(read: () => Promise<T>): Promise<T> => {
     for (let attempt = 1;; attempt++) {
       try {
@@ -31,8 +33,14 @@ export function acrossRestarts(state: State, untilMs: number, signal?: AbortSign
       await systemClock.sleep(backoffMs(attempt, BACKOFF), signal);
     }
   };
+  // The calls that go through a state's channel only resolve names and read lists.
+  const channel: Calls = {
+    rawCall: (...args) => retried(() => channelOf(state).rawCall(...args)),
+    rawStream: (...args) => channelOf(state).rawStream(...args),
+  };
   return {
     ...state,
+    channel,
     get: (...args) => retried(() => state.get(...args)),
     list: (...args) => retried(() => state.list(...args)),
   };

@@ -94,7 +94,7 @@ export function selectionOf(
 
 /** Reads a resource of any type, or `undefined` if it is missing. Synchronous in process. */
 export function findRaw(
-  state: State & Partial<StateView>,
+  state: Pick<State, "get"> & Partial<StateView>,
   ref: Ref,
 ): Awaitable<RawResource | undefined> {
   if (state.peek !== undefined) return state.peek(ref);
@@ -106,7 +106,7 @@ export function findRaw(
 
 /** The resource, `undefined` when it is not there. */
 export async function findResource<T extends ResourceType>(
-  state: State,
+  state: Pick<State, "get">,
   type: T,
   id: string,
 ): Promise<Resource<T> | undefined> {
@@ -116,7 +116,7 @@ export async function findResource<T extends ResourceType>(
 
 /** The selected resources of a type, sorted by ID. */
 export async function findResources<T extends ResourceType>(
-  state: State,
+  state: Pick<State, "list">,
   type: T,
   selection: Selection = {},
 ): Promise<Resource<T>[]> {

@@ -24,6 +24,9 @@ export type { ChannelOptions } from "./channel_options.ts";
 export type { RawStream } from "./grpc/client_stream.ts";
 export type { CallOptions } from "./grpc/client_call.ts";
 
+/** The part of a channel that a client uses. */
+export type Calls = Pick<Channel, "rawCall" | "rawStream">;
+
 /** One method of a client; it throws a `CodedError` when the call fails. */
 export type ClientMethod<M> = M extends {
   methodKind: infer K;
@@ -60,7 +63,7 @@ export type Client<S extends DescService> = {
  */
 export function createClient<S extends DescService>(
   desc: S,
-  channel: Channel,
+  channel: Calls,
   options: { readonly name?: string } = {},
 ): Client<S> {
   const name = options.name ?? desc.typeName;
@@ -75,7 +78,7 @@ export function createClient<S extends DescService>(
   return client as unknown as Client<S>;
 }
 
-function clientMethod(channel: Channel, path: string, method: DescMethod): unknown {
+function clientMethod(channel: Calls, path: string, method: DescMethod): unknown {
   const encode = (message: unknown): Uint8Array => encodeMessage(method.input, message);
   const decode = (bytes: Uint8Array): unknown => decodeMessage(method.output, bytes);
   switch (method.methodKind) {
@@ -111,7 +114,7 @@ function clientMethod(channel: Channel, path: string, method: DescMethod): unkno
 }
 
 async function* stream(
-  channel: Channel,
+  channel: Calls,
   path: string,
   requests: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   decode: (bytes: Uint8Array) => unknown,

@@ -2,12 +2,13 @@
 
 /** A machine, its labels and its status. @module */
 
-import { defineResource } from "../../lib/cosi/resource.ts";
+import { defineResource, type SpecOf } from "../../lib/cosi/resource.ts";
 import {
   MachineClassSpecSchema,
   MachineLabelsSpecSchema,
   MachineSpecSchema,
   MachineStatusSnapshotSpecSchema,
+  type MachineStatusSpec_HardwareStatus_BlockDevice,
   MachineStatusSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
 import { OF_MACHINE, OF_SERVER } from "../permissions.ts";
@@ -87,4 +88,11 @@ export function isPhysicalDisk(
   },
 ): boolean {
   return !cdrom && secondaryDisks.length === 0;
+}
+
+/** The disks that can hold Talos or data. */
+export function disksOf(
+  { hardware }: SpecOf<typeof MachineStatus>,
+): MachineStatusSpec_HardwareStatus_BlockDevice[] {
+  return hardware?.blockdevices.filter((disk) => !disk.readonly && isPhysicalDisk(disk)) ?? [];
 }

@@ -3,6 +3,7 @@
 /** Reads the stored resources that a cluster template is compared with. @module */
 
 import { fromBinary, type Message } from "@bufbuild/protobuf";
+import type { Awaitable } from "../../lib/base/awaitable.ts";
 import { codeOf } from "../../lib/base/errors.ts";
 import {
   type Kind,
@@ -116,9 +117,9 @@ function storedOf(raw: ResourceDraft, decompress: Decompress | undefined): Store
  */
 export async function readExisting(
   state: ResourceReader,
-  { cluster, resources = [] }: {
+  { cluster, resources: given = [] }: {
     readonly cluster: string;
-    readonly resources?: readonly ResourceDraft[];
+    readonly resources?: Awaitable<readonly ResourceDraft[]>;
   },
   decompress?: Decompress,
 ): Promise<Existing> {
@@ -126,15 +127,20 @@ export async function readExisting(
   const add = (raw: ResourceDraft) =>
     void existing.set(keyOf(raw.metadata), storedOf(raw, decompress));
   const read = (ref: Ref, ...absent: readonly string[]) =>
-    state.get(ref).then(add, (error) => {
+    state.get(ref).then((raw) => [raw], (error) => {
       if (!absent.includes(codeOf(error) ?? "")) throw error;
+      return [];
     });
   const selection = selectionOf({ [LABEL_CLUSTER]: cluster });
-  const lists = await Promise.all(LABELLED.map((type) => state.list(type, selection)));
-  lists.flat().forEach(add);
-  for (const type of [Cluster, ClusterConfigVersionContract, ClusterTemplateRecord]) {
-    await read(refOf(type, cluster), "notFound");
-  }
+  // The replies are added in the order of the requests, which is the order of a plan.
+  const [resources, ...first] = await Promise.all([
+    given,
+    ...LABELLED.map((type) => state.list(type, selection)),
+    ...[Cluster, ClusterConfigVersionContract, ClusterTemplateRecord].map((type) =>
+      read(refOf(type, cluster), "notFound")
+    ),
+  ]);
+  first.flat().forEach(add);
   const wanted: Ref[] = [
     ...resources.map(({ metadata }) => metadata),
     ...ofType(existing, MachineSetNode).flatMap(({ metadata: { id } }) =>
@@ -149,18 +155,21 @@ export async function readExisting(
   const unread = [...new Map([...wanted, ...recorded].map((ref) => [keyOf(ref), ref])).values()]
     .filter((ref) => !existing.has(keyOf(ref)));
   // A role on one cluster cannot read other resources. Creating one that exists is refused.
-  for (const [type, refs] of Map.groupBy(unread, ({ type }) => type)) {
+  const readAll = async ([type, refs]: [string, Ref[]]): Promise<ResourceDraft[]> => {
     if (refs.length <= MAX_SINGLE_READS) {
-      await Promise.all(refs.map((ref) => read(ref, "notFound", "permissionDenied")));
-      continue;
+      return (await Promise.all(refs.map((ref) => read(ref, "notFound", "permissionDenied"))))
+        .flat();
     }
     const ids = new Set(refs.map(({ id }) => id));
     const all = await state.list(typeOf({ type })).catch((error) => {
       if (codeOf(error) === "permissionDenied") return [];
       throw error;
     });
-    all.filter(({ metadata }) => ids.has(metadata.id)).forEach(add);
-  }
+    return all.filter(({ metadata }) => ids.has(metadata.id));
+  };
+  (await Promise.all([...Map.groupBy(unread, ({ type }) => type)].map(readAll))).flat().forEach(
+    add,
+  );
   for (const key of recorded.map(keyOf)) {
     const stored = existing.get(key);
     if (stored && !members.has(machineOfPatch(stored.metadata) ?? "")) existing.delete(key);

@@ -13,6 +13,8 @@ import { methodRequirement } from "../../access/permissions/methods.ts";
 import { type Confirmations, createConfirmations } from "../../access/sign_in/confirmations.ts";
 import { systemClock } from "../../lib/base/clock.ts";
 import { CodedError } from "../../lib/base/errors.ts";
+import { ListService } from "../../proto/gen/batuta/lists_pb.ts";
+import { NameService } from "../../proto/gen/batuta/names_pb.ts";
 import { ViewService } from "../../proto/gen/batuta/view_pb.ts";
 import { State } from "../../proto/gen/cosi/resource_pb.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
@@ -169,7 +171,7 @@ function waitingApis({ registry, ui }: Context, reason: () => string): Apis {
   const refuse = (): never => {
     throw new CodedError("unavailable", `Cannot serve yet: ${reason()}`);
   };
-  const services = [State, ViewService].map(({ typeName, methods }) =>
+  const services = [State, ViewService, NameService, ListService].map(({ typeName, methods }) =>
     rawService(
       typeName,
       Object.fromEntries(

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Creates the gRPC view and preview services for the web interface. @module */
+/** Creates the gRPC services that answer the web interface and `ctl`. @module */
 
 import { systemClock } from "../../lib/base/clock.ts";
 import { peekResource } from "../../lib/cosi/typed.ts";
@@ -9,6 +9,8 @@ import { findKubernetesTarget } from "../../controllers/shared/kubernetes_target
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import type { Service } from "../../lib/rpc/grpc/service.ts";
 import { readableChanges } from "../changes/history/readable.ts";
+import { createListService } from "../view/lists/service.ts";
+import { createNameService } from "../view/names/service.ts";
 import { createPreviewService, type Previewer } from "../view/preview/service.ts";
 import { createViewService, type ViewOptions } from "../view/service.ts";
 import type { Context } from "./context.ts";
@@ -19,7 +21,7 @@ import type { KubernetesAccess } from "./kubernetes_access.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 import { startUsageSampling } from "./usage.ts";
 
-/** Creates both services, and starts the usage sampling that they report. */
+/** Creates the services, and starts the usage sampling that they report. */
 export function viewServices(
   context: Context,
   parts:
@@ -48,10 +50,13 @@ export function viewServices(
     });
     return target ? oneTimeListerOf(api, target, { signal }) : () => Promise.resolve([]);
   };
+  const fleet = sharedFleet(context, parts.state);
   return [
+    createNameService(options),
+    createListService({ ...options, fleet }),
     createViewService({
       ...options,
-      fleet: sharedFleet(context, parts.state),
+      fleet,
       doctor: { config, configPath, expiries: expiriesOf(context, parts.state), listerOf },
       usage,
       announcements: context.announcements,

@@ -19,6 +19,7 @@ import {
   ViewService,
 } from "../../proto/gen/batuta/view_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { ChangePage } from "../../resources/system/server.ts";
 import type { Caller } from "../../lib/rpc/grpc/caller.ts";
@@ -141,6 +142,8 @@ function createWatchHandler(options: ViewOptions) {
   const open = new Map<string, number>();
   return async (request: Uint8Array, call: CallContext, sink: MessageSink): Promise<void> => {
     const { key, what } = decodeRequest(SubscribeRequestSchema, request);
+    // A command that has just written must not see the verdict of the time before.
+    if (what.case === "progress") await options.policy.settle?.(ClusterStatus.type);
     const [{ identity }, weight] = [options.authorizer.principalOf(call), weightOf(what)];
     const taken = (): number => open.get(identity) ?? 0;
     if (taken() + weight > MAX_WATCHES) {

@@ -22,6 +22,7 @@ import { publishDefinitions } from "../../server/api/definitions.ts";
 import { createAuthorizer } from "../../server/api/authorizer.ts";
 import { createPolicy } from "../../server/api/policy.ts";
 import { createDryRunService } from "../../server/api/dry_run.ts";
+import { createNameService } from "../../server/view/names/service.ts";
 import { createYamlSpecOf } from "../../server/api/yaml.ts";
 import { createDecompressor } from "../../server/api/compression/dictionary.ts";
 import { batutaCommand } from "../support/program.ts";
@@ -75,17 +76,15 @@ async function withServer(body: (ctl: Ctl, state: StateCore) => Promise<void>): 
     clock: systemClock,
   });
   const declared = new Set(CATALOGUE.map(({ type }) => type));
+  const authorizer = createAuthorizer(CATALOGUE);
+  const policy = createPolicy({ types: CATALOGUE, authorizer, state, decompressor });
+  const names = createNameService({ authorizer, state, policy });
   const service = createStateService(state, {
-    policy: createPolicy({
-      types: CATALOGUE,
-      authorizer: createAuthorizer(CATALOGUE),
-      state,
-      decompressor,
-    }),
+    policy,
     yamlSpecOf: createYamlSpecOf(CATALOGUE),
     isDeclared: (type) => declared.has(type),
   });
-  const server = createRpcServer({ services: [service, trial], log: silentLogger });
+  const server = createRpcServer({ services: [service, names, trial], log: silentLogger });
   const listener = listenTcp({ hostname: "127.0.0.1", port: 0 });
   const serving = server.serve(listener);
   const endpoint = `http://127.0.0.1:${listener.port}`;

@@ -16,7 +16,7 @@ import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { createTable } from "../output/table.ts";
 import { untilInterrupted } from "../signal.ts";
-import { resolveType } from "../resource/type_names.ts";
+import { resolveResources } from "../resource/type_names.ts";
 import { readSeconds } from "../usage.ts";
 import { formatItem } from "../output/print.ts";
 import { isData, type OutputOptions } from "../output/formats.ts";
@@ -53,7 +53,9 @@ export async function runAudit(
     throw usageError("--follow cannot be combined with dates; use --since");
   }
   await withState(options, async (state, channel) => {
-    const type = options.type === undefined ? "" : (await resolveType(state, options.type)).type;
+    const type = options.type === undefined
+      ? ""
+      : (await resolveResources(state, options.type)).type;
     const client = createClient(ManagementService, channel);
     const table = createTable(["time", "actor", "from", "event", "cluster", "details"], {
       bold: isColorTerminal(),

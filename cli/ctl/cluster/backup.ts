@@ -66,7 +66,10 @@ export async function runClusterBackups(
 ): Promise<void> {
   await withState(options, async (state) => {
     const id = await getCluster(state, word);
-    const backups = await listBackups(state, id);
+    const [backups, status] = await Promise.all([
+      listBackups(state, id),
+      findResource(state, EtcdBackupStatus, id),
+    ]);
     const data = backups.map(({ spec: { snapshot, createdAt, size, isSafetyCopy } }) => (
       {
         name: snapshot,
@@ -84,7 +87,7 @@ export async function runClusterBackups(
     }
     const listError = backups[0]?.spec.listError;
     if (listError) console.error(`the list may be incomplete: ${oneLine(listError)}`);
-    const error = (await findResource(state, EtcdBackupStatus, id))?.spec.error;
+    const error = status?.spec.error;
     if (error) console.error(`last attempt: ${oneLine(error)}`);
   });
 }

@@ -6,12 +6,13 @@ import { retryOnConflict } from "../../../lib/base/retry.ts";
 import { sameRecord } from "../../../lib/cosi/state/same_record.ts";
 import { draftOf, replaceResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { isUserLabel, userLabelsOf } from "../../../resources/user_labels.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { printLabels, readLabelEdits } from "../labels.ts";
 import { isData, type OutputOptions, requireText } from "../output/formats.ts";
 import { applyChange, warnOfOwners } from "../plan/change_set.ts";
-import { getCluster, isUserLabel, readCluster, userLabelsOf } from "./list.ts";
+import { getCluster, readCluster } from "./list.ts";
 import { type DryRunOptions, planDryRun } from "../plan/dry_run.ts";
 
 /** Parses changes to a cluster's labels, and refuses those of the server. */

@@ -17,9 +17,8 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { readTimeout } from "../usage.ts";
 import { acrossRestarts } from "../live_view.ts";
 import { readHostNames } from "../machine/name.ts";
-import { findResource, newMetadata } from "../../../lib/cosi/typed.ts";
-import { create } from "@bufbuild/protobuf";
-import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { ListService } from "../../../proto/gen/batuta/lists_pb.ts";
+import { askServer } from "../questions.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { formatData, formatItem, timeOrNull } from "../output/print.ts";
 import { isData, type OutputOptions } from "../output/formats.ts";
@@ -67,8 +66,8 @@ export async function runClusterStatus(
         (all) => all.filter(({ clusters }) => clusters.includes(cluster)),
         (error) => isLive && codeOf(error) === "unavailable" ? [] : Promise.reject(error),
       );
-    const dataOf = async (progress: ClusterProgress) =>
-      describe(acrossRestarts(state, untilMs), cluster, progress, await ownProblems());
+    const dataOf = (progress: ClusterProgress) =>
+      describe(acrossRestarts(state, untilMs), cluster, progress);
     if (watch && isData(output)) {
       let printed = "";
       for await (const { view, isChanged } of progressFrames({ state, channel }, cluster)) {
@@ -111,16 +110,15 @@ async function describe(
   state: State,
   id: string,
   progress: ClusterProgress,
-  problems: readonly Obstacle[],
 ) {
   const { blockers, operations, tree } = progress;
-  // A new cluster has no status for a moment.
-  const status = await findResource(state, ClusterStatus, id) ??
-    { metadata: newMetadata(ClusterStatus, id), spec: create(ClusterStatus.schema) };
   const machines = tree?.parts.flatMap(({ parts }) => parts).filter(({ id }) => id !== "") ?? [];
-  const names = await readHostNames(state);
+  const [{ clusters }, names] = await Promise.all([
+    askServer(state, ListService, (server) => server.listClusters({ name: id })),
+    readHostNames(state, machines.map(({ id }) => id)),
+  ]);
   return {
-    ...rowOf(status, problems),
+    ...clusters.map(rowOf)[0],
     ...progress.holds.length > 0 && { holds: holdsData(progress) },
     rolledOut: blockers.length === 0,
     secondsLeft: progress.secondsLeft || null,

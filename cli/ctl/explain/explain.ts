@@ -3,9 +3,8 @@
 /** `batuta ctl explain`. @module */
 
 import { ask, type Server } from "../answers.ts";
-import { type ConnectOptions, withState } from "../connect.ts";
-import { resolveType } from "../resource/type_names.ts";
-import { resolveIds } from "../machine/name.ts";
+import type { ConnectOptions } from "../connect.ts";
+import { resolveResources } from "../resource/type_names.ts";
 import {
   type Explanation,
   ExplanationSchema,
@@ -15,8 +14,7 @@ import {
 import { create } from "@bufbuild/protobuf";
 import { print, timeOrNull } from "../output/print.ts";
 import type { OutputOptions } from "../output/formats.ts";
-import { warnOfHolds } from "../rollout/holds.ts";
-import { findTarget } from "./target.ts";
+import { withHolds } from "../warnings.ts";
 import { dataOfRemedy } from "../../../resources/reasons/problem_text.ts";
 
 interface ExplainOptions extends ConnectOptions {
@@ -30,15 +28,14 @@ export async function runExplain(
   id: string | undefined,
   options: ExplainOptions & OutputOptions,
 ): Promise<void> {
-  const { text, obstacles } = await withState(
-    options,
-    async (state, channel) =>
-      word === undefined
-        ? answerOf(channel, { case: "problems", value: true })
-        : explain({ state, channel }, ...await findTarget(state, word, id), options),
-  );
-  print(options.output, { problems: obstacles.map(problemOf), text }, () => text);
-  await warnOfHolds(options, [word, id]);
+  await withHolds(options, async (state, channel) => {
+    const { text, obstacles } = word === undefined
+      ? await answerOf(channel, { case: "problems", value: true })
+      : id === undefined
+      ? await explain({ state, channel }, undefined, word.trim(), options)
+      : await explain({ state, channel }, /^nodes?$/i.test(word) ? "machine" : word, id, options);
+    print(options.output, { problems: obstacles.map(problemOf), text }, () => text);
+  }, id ?? word);
 }
 
 function problemOf(obstacle: Obstacle) {
@@ -75,17 +72,20 @@ function incidentOf({ headline, component, error, log, patches, autoRevert }: In
   };
 }
 
-/** Resolves the names of the type and the resource, and returns the server's answer. */
+/** Returns the server's answer. Without a type, the name is that of a cluster or a machine. */
 export async function explain(
   { state, channel }: Server,
-  word: string,
+  word: string | undefined,
   name: string,
   options: ExplainOptions,
 ): Promise<Explanation> {
-  const { type, namespace } = await resolveType(state, word);
-  const kind = { namespace: options.namespace ?? namespace, type };
-  const [id = name] = await resolveIds(state, kind, [name]);
-  const value = { refs: [{ ...kind, id }], isBrief: !options.verbose };
+  const { type, namespace, ids: [id = name] } = await resolveResources(
+    state,
+    word,
+    [name],
+    options.namespace,
+  );
+  const value = { refs: [{ namespace, type, id }], isBrief: !options.verbose };
   return await answerOf(channel, { case: "explain", value });
 }
 

@@ -7,13 +7,15 @@ import { oneLine } from "../../../lib/base/words.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { HistoryService, type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import { pastContentText } from "../../../resources/text/past_change.ts";
+import { hasMachineIds } from "../../../resources/machine/machine_ids.ts";
+import { shortNameOf } from "../../../resources/text/type_names.ts";
 import { createClient } from "../../../lib/rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { hasMachineIds, type HostNames, readHostNames, resolveIds } from "../machine/name.ts";
+import { type HostNames, readHostNames } from "../machine/name.ts";
 import { printRows, timeOf } from "../output/rows.ts";
-import { resolveType, shortNameOf } from "../resource/type_names.ts";
+import { resolveResources } from "../resource/type_names.ts";
 import { readCount, readSeconds } from "../usage.ts";
 import type { Format } from "../output/formats.ts";
 
@@ -40,9 +42,12 @@ async function resolveFilter(
   name: string | undefined,
 ): Promise<{ type: string; id: string }> {
   if (word === undefined) return { type: "", id: "" };
-  const kind = await resolveType(state, word);
-  const [id = ""] = name === undefined ? [] : await resolveIds(state, kind, [name]);
-  return { type: kind.type, id };
+  const { type, ids: [id = ""] } = await resolveResources(
+    state,
+    word,
+    name === undefined ? [] : [name],
+  );
+  return { type, id };
 }
 
 /** The ID of a change's resource; for a machine, its hostname. */
@@ -102,7 +107,9 @@ export async function runHistory(
         limit,
       })
       : { changes: [await history.readChange({ number })], total: 1 };
-    const names = output === "table" || output === "wide" ? await readHostNames(state) : undefined;
+    const names = output === "table" || output === "wide"
+      ? await readHostNames(state, changes.filter(hasMachineIds).map(({ id }) => id))
+      : undefined;
     const layout = {
       key: "change",
       wide: [],
@@ -112,12 +119,13 @@ export async function runHistory(
     if (changes.length === 0 || !options.diff && number === undefined) {
       printRows(changes.map((change) => rowOf(change, names)), output, layout);
     } else {
-      const rows = [];
-      for (const change of changes) {
-        const { before, after } = await history.readChange({ number: change.number });
+      const rows = await Promise.all(changes.map(async (change) => {
+        const { before, after } = number === undefined
+          ? await history.readChange({ number: change.number })
+          : change;
         const diff = before || after ? await diffOf(before, after) : "too large for the history\n";
-        rows.push({ ...rowOf(change, names), diff });
-      }
+        return { ...rowOf(change, names), diff };
+      }));
       if (names === undefined) printRows(rows, output, layout);
       for (const { change, time, user, action, type, id, diff } of names ? rows : []) {
         const heading = `# ${change} ${time} ${type}/${id} ${action}${user && ` by ${user}`}`;

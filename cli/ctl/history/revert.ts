@@ -13,7 +13,7 @@ import { withState } from "../connect.ts";
 import { readHostNames } from "../machine/name.ts";
 import { subjectsOf } from "../rollout/subjects.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
-import { shortNameOf } from "../resource/type_names.ts";
+import { shortNameOf } from "../../../resources/text/type_names.ts";
 import { revertSecretChange } from "../secret/write.ts";
 import { readChangeNumber, shownIdOf } from "./history.ts";
 
@@ -31,7 +31,9 @@ export async function runRevert(word: string, options: ReviewOptions): Promise<v
     const { before, after } = change;
     subjectsOf(state).clusters.add(change.cluster);
     subjectsOf(state).addLabels(after?.labels);
-    const title = `${shortNameOf(change)}/${shownIdOf(change, await readHostNames(state))}`;
+    const title = `${shortNameOf(change)}/${
+      shownIdOf(change, await readHostNames(state, [change.id]))
+    }`;
     const onPlan = ({ resources }: ChangePlan): void =>
       writeOutput(
         `# revert of change ${number}: ${title} ${change.verb}\n` +

@@ -28,7 +28,6 @@ import {
   JoinTokenStatus,
   JoinTokenUsage,
 } from "../../../resources/link/join_token.ts";
-import { MachineStatus } from "../../../resources/machine/machine.ts";
 import {
   limitsOf,
   tokenFingerprint,
@@ -40,6 +39,7 @@ import { isColorTerminal } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { createTable } from "../output/table.ts";
+import { listMachines } from "../machine/list.ts";
 import { readSeconds } from "../usage.ts";
 import { print } from "../output/print.ts";
 import type { OutputOptions } from "../output/formats.ts";
@@ -187,8 +187,11 @@ async function dependentsOf(state: State, { metadata: { id } }: Token) {
 /** Lists the machines that joined with a token. */
 export function runMachines(word: string, options: ConnectOptions & OutputOptions): Promise<void> {
   return withToken(word, options, async (state, token) => {
-    const { count, reasons } = await dependentsOf(state, token);
-    const usages = await findResources(state, JoinTokenUsage);
+    const [{ count, reasons }, usages, all] = await Promise.all([
+      dependentsOf(state, token),
+      findResources(state, JoinTokenUsage),
+      listMachines(state, {}),
+    ]);
     const own = new Set(
       usages.filter(({ spec }) => spec.tokenId === token.metadata.id).map(({ metadata }) =>
         metadata.id
@@ -197,12 +200,11 @@ export function runMachines(word: string, options: ConnectOptions & OutputOption
     const others = count > reasons.size
       ? `unknown: the server lists only ${reasons.size} of ${count}`
       : "no";
-    const machines = (await findResources(state, MachineStatus))
-      .filter(({ metadata }) => own.has(metadata.id))
-      .map(({ metadata: { id }, spec }) => ({
+    const machines = all.machines.filter(({ uuid }) => own.has(uuid))
+      .map(({ uuid: id, name, cluster }) => ({
         machine: id,
-        name: spec.network?.hostname ?? "",
-        cluster: spec.cluster,
+        name,
+        cluster,
         dependent: reasons.has(id) || (count > reasons.size ? null : false),
         reason: reasons.get(id) ?? "",
       }));

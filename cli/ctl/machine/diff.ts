@@ -31,21 +31,24 @@ export async function runMachineDiff(
 ): Promise<void> {
   await withState(options, async (state) => {
     const id = await resolveMachine(state, word);
-    const status = await findResource(state, ClusterMachineStatus, id);
+    const own = selectionOf({ [LABEL_MACHINE]: id });
+    const [status, confirmed, update, drift] = await Promise.all([
+      findResource(state, ClusterMachineStatus, id),
+      options.history ? findResources(state, MachineConfigDiff, own) : [],
+      findResource(state, MachinePendingUpdate, id),
+      findDrift(state, id),
+    ]);
     if (status === undefined) {
       throw new CodedError(
         "notFound",
         `Cannot show changes of machine "${word}": it is not in a cluster`,
       );
     }
-    const own = selectionOf({ [LABEL_MACHINE]: id });
-    const history = (options.history ? await findResources(state, MachineConfigDiff, own) : [])
-      .map(({ metadata, spec }) => ({
-        confirmed: metadata.id.slice(id.length + 1),
-        diff: redactUrlPasswords(spec.diff),
-      }));
+    const history = confirmed.map(({ metadata, spec }) => ({
+      confirmed: metadata.id.slice(id.length + 1),
+      diff: redactUrlPasswords(spec.diff),
+    }));
     const { configUpToDate, lastConfigError: error } = status.spec;
-    const update = await findResource(state, MachinePendingUpdate, id);
     const diff = redactUrlPasswords(update?.spec.configDiff ?? "");
     const heading = error !== ""
       ? `failed: ${error}`
@@ -54,7 +57,6 @@ export async function runMachineDiff(
       : configUpToDate
       ? "nothing is pending"
       : "pending: a first configuration, a reboot, or a change of secrets only";
-    const drift = await findDrift(state, id);
     print(
       options.output,
       { machine: id, pending: diff !== "" || !configUpToDate, error, diff, history, drift },

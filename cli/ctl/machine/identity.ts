@@ -42,7 +42,7 @@ export function runMachineRevoke(
     await peerIsGone(state, id);
     console.log(
       `machine ${
-        (await readHostNames(state)).withUuid(id)
+        (await readHostNames(state, [id])).withUuid(id)
       } is revoked and disconnected; to undo this, run "${sh`batuta ctl machine readmit ${id}`}"`,
     );
     console.log(
@@ -81,7 +81,7 @@ export function runMachineResetToken(
     await createClient(ManagementService, channel).resetNodeUniqueToken({ id });
     console.log(
       `the node token of machine ${
-        (await readHostNames(state)).withUuid(id)
+        (await readHostNames(state, [id])).withUuid(id)
       } was reset; start the machine within one hour to give it a new token`,
     );
   });

@@ -66,7 +66,7 @@ export async function runMachineLabel(
       return true;
     });
     if (options.dryRun) return;
-    const name = (await readHostNames(state)).inText(id);
+    const name = (await readHostNames(state, [id])).inText(id);
     console.log(`labels of machine ${name} ${isChanged ? "updated" : "unchanged"}`);
     if (!(LABEL_CLUSTER in shown)) return;
     console.error(

@@ -2,39 +2,21 @@
 
 /** Resolves hostnames and addresses to machine UUIDs, and shows UUIDs as hostnames. @module */
 
-import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { CodedError, formatError } from "../../../lib/base/errors.ts";
 import { parseMachineId } from "../../../lib/base/ids.ts";
-import { findNearest } from "../../../lib/base/nearest.ts";
-import type { Kind, Resource } from "../../../lib/cosi/resource.ts";
 import type { ResourceDraft, State } from "../../../lib/cosi/state/state.ts";
-import { findResources } from "../../../lib/cosi/typed.ts";
+import { NameService } from "../../../proto/gen/batuta/names_pb.ts";
 import { LABEL_CLUSTER_MACHINE, LABEL_MACHINE } from "../../../resources/labels.ts";
 import { uuidsIn, withHostNames } from "../../../resources/machine/host_names.ts";
-import {
-  findMainAddress,
-  namesOfMachine,
-  plainName,
-} from "../../../resources/machine/machine_names.ts";
-import { MachineStatus } from "../../../resources/machine/machine.ts";
-import { usageError } from "../../usage.ts";
+import { hasMachineIds } from "../../../resources/machine/machine_ids.ts";
+import { askServer } from "../questions.ts";
 import { subjectsOf } from "../rollout/subjects.ts";
-
-/** The types whose IDs are the UUIDs of machines. */
-const OF_MACHINES = new RegExp(
-  "^(?:Links|Machines|Machine(?:Status|SetNode|Label|Install|PendingUpdate|Readmission|Revocation|Upgrade|Extension|ConfigGen)\\w+|" +
-    "ClusterMachine(?!Request)\\w+|Node(?:UniqueToken|ForceDestroy)\\w+|TalosSession\\w+|" +
-    "SchematicConfigurations|GRPCTunnelConfigs|KernelArgs\\w*|InfraMachine(?:s|Configs))\\.(?:omni\\.sidero\\.dev|batuta\\.altlinux\\.org)$",
-);
 
 /** The labels whose values are the UUIDs of machines. */
 const MACHINE_LABELS = [LABEL_MACHINE, LABEL_CLUSTER_MACHINE];
 
-type Status = Resource<typeof MachineStatus>;
-
-/** Whether the IDs of a type are the UUIDs of machines. */
-export function hasMachineIds({ type }: Pick<Kind, "type">): boolean {
-  return OF_MACHINES.test(type);
-}
+/** The server names no more machines at once, except all. */
+const MAX_IDS = 10_000;
 
 /** Resolves a UUID, a hostname or an address to the UUID of exactly one machine. */
 export async function resolveMachine(state: State, word: string): Promise<string> {
@@ -44,34 +26,11 @@ export async function resolveMachine(state: State, word: string): Promise<string
 /** Resolves each word like {@linkcode resolveMachine}, with at most one request. */
 export async function resolveMachines(state: State, words: readonly string[]): Promise<string[]> {
   const names = words.map((word) => word.trim());
-  const machines = names.some(isName) ? await findResources(state, MachineStatus) : [];
-  const find = createFinder(machines);
-  return names.map((name) => {
-    const found = parseMachineId(name) ?? find(name);
-    if (found !== undefined) {
-      subjectsOf(state).machines.add(found);
-      return found;
-    }
-    const nearest = findNearest(name, machines.map(({ spec }) => spec.network?.hostname ?? ""));
-    const hint = nearest ? `; did you mean "${nearest}"?` : "";
-    throw new CodedError(
-      "notFound",
-      `Cannot find machine "${name}": no machine has this name${hint}`,
-    );
-  });
-}
-
-/** Resolves resource IDs. For types whose IDs are machine UUIDs, hostnames are accepted too. */
-export async function resolveIds(
-  state: State,
-  kind: Kind,
-  words: readonly string[],
-): Promise<readonly string[]> {
-  if (!hasMachineIds(kind) || !words.some(isName)) return words;
-  const find = createFinder(await findResources(state, MachineStatus));
-  // An existing ID wins over a hostname, because a machine chooses its own hostname.
-  const ids = new Set((await state.list(kind)).map(({ metadata }) => metadata.id));
-  return words.map((word) => isName(word) && !ids.has(word) ? find(word) ?? word : word);
+  const ids = names.some(isName)
+    ? (await askServer(state, NameService, (server) => server.findMachines({ names }))).ids
+    : names.map((name) => parseMachineId(name) ?? name);
+  for (const id of ids) subjectsOf(state).machines.add(id);
+  return ids;
 }
 
 /**
@@ -82,13 +41,15 @@ export async function resolveDrafts<D extends ResourceDraft>(
   state: State,
   drafts: readonly D[],
 ): Promise<D[]> {
-  const hasNames = drafts.some(({ metadata }) =>
-    hasMachineIds(metadata) && isName(metadata.id) ||
-    MACHINE_LABELS.some((key) => metadata.labels[key] && isName(metadata.labels[key]))
-  );
-  if (!hasNames) return [...drafts];
-  const find = createFinder(await listVisible(state));
-  const resolve = (word: string): string => isName(word) ? find(word) ?? word : word;
+  const words = drafts.flatMap(({ metadata }) => [
+    ...hasMachineIds(metadata) ? [metadata.id] : [],
+    ...MACHINE_LABELS.flatMap((key) => metadata.labels[key] || []),
+  ]);
+  const request = { names: [...new Set(words.filter(isName))], keepsUnknown: true };
+  if (request.names.length === 0) return [...drafts];
+  const { ids } = await askServer(state, NameService, (server) => server.findMachines(request));
+  const found = new Map(request.names.map((name, at) => [name, ids[at]]));
+  const resolve = (word: string): string => found.get(word) ?? word;
   return drafts.map((draft) => {
     const { metadata } = draft;
     const id = hasMachineIds(metadata) ? resolve(metadata.id) : metadata.id;
@@ -108,20 +69,22 @@ export interface HostNames {
   withUuid(id: string): string;
 }
 
-/** Reads the hostnames of all machines that the caller may see. */
-export async function readHostNames(state: State): Promise<HostNames> {
-  const machines = await listVisible(state);
-  const named = groupByName(machines);
-  const names = new Map(machines.map(({ metadata, spec }) => {
-    const name = spec.network?.hostname ?? "";
-    return [metadata.id, named.get(plainName(name))?.size === 1 && isName(name) ? name : undefined];
-  }));
-  const inText = (text: string): string => withHostNames(text, (id) => names.get(id));
-  const reported = new Map(
-    machines.map(({ metadata, spec }) => [metadata.id, spec.network?.hostname]),
-  );
+/**
+ * Reads the hostnames of the machines that the caller may see.
+ *
+ * @param texts Only of the machines whose UUIDs these have; by default of all.
+ */
+export async function readHostNames(state: State, texts?: readonly string[]): Promise<HostNames> {
+  const wanted = texts && uuidsIn(texts.join(" "));
+  const ids = wanted === undefined || wanted.length > MAX_IDS ? [] : wanted;
+  const { machines = [] } = wanted?.length === 0
+    ? {}
+    : await askServer(state, NameService, (server) => server.listHostNames({ ids }));
+  const byId = new Map(machines.map((machine) => [machine.id, machine]));
+  const inText = (text: string): string =>
+    withHostNames(text, (id) => byId.get(id)?.isUnique ? byId.get(id)?.hostName : undefined);
   return {
-    of: (id) => reported.get(id) || "-",
+    of: (id) => byId.get(id)?.hostName || "-",
     inText,
     withUuid: (id) => inText(id) === id ? id : `${inText(id)} (${id})`,
   };
@@ -131,7 +94,7 @@ export async function readHostNames(state: State): Promise<HostNames> {
 export async function withNamedMachines(state: State, error: unknown): Promise<unknown> {
   const message = formatError(error);
   if (!(error instanceof CodedError) || uuidsIn(message).length === 0) return error;
-  const names = await readHostNames(state).catch(() => undefined);
+  const names = await readHostNames(state, [message]).catch(() => undefined);
   return names
     ? new CodedError(error.code, names.inText(message), { details: error.details })
     : error;
@@ -139,39 +102,4 @@ export async function withNamedMachines(state: State, error: unknown): Promise<u
 
 function isName(word: string): boolean {
   return parseMachineId(word) === undefined;
-}
-
-async function listVisible(state: State): Promise<readonly Status[]> {
-  try {
-    return await findResources(state, MachineStatus);
-  } catch (error) {
-    if (codeOf(error) === "permissionDenied") return [];
-    throw error;
-  }
-}
-
-function groupByName(machines: readonly Status[]): ReadonlyMap<string, ReadonlySet<Status>> {
-  const named = new Map<string, Set<Status>>();
-  for (const machine of machines) {
-    for (const name of namesOfMachine(machine.spec)) {
-      named.set(name, (named.get(name) ?? new Set<Status>()).add(machine));
-    }
-  }
-  return named;
-}
-
-function createFinder(machines: readonly Status[]): (name: string) => string | undefined {
-  const byName = groupByName(machines);
-  return (name) => {
-    const named = [...byName.get(plainName(name)) ?? []];
-    if (named.length < 2) return named[0]?.metadata.id;
-    const candidates = named.map(({ metadata, spec }) =>
-      `  ${metadata.id}  ${findMainAddress(spec) ?? "no address"}, ${
-        spec.cluster ? `cluster ${spec.cluster}` : "no cluster"
-      }`
-    ).join("\n");
-    throw usageError(
-      `${named.length} machines are called "${name}"; use one of these UUIDs:\n${candidates}`,
-    );
-  };
 }

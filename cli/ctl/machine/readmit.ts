@@ -34,7 +34,7 @@ interface ReadmitOptions extends ConnectOptions, ConfirmOptions {
 function readmitAs(word: string, as: string, options: ReadmitOptions): Promise<void> {
   return withMachine(word, options, async ({ state, operations, machine }) => {
     const request = { machine, uuid: await resolveMachine(state, as) };
-    const name = (await readHostNames(state)).withUuid(machine);
+    const name = (await readHostNames(state, [machine])).withUuid(machine);
     const print = (title: string, effects: readonly string[]): void =>
       console.log([title, ...effects.map((effect) => `  ${effect}`)].join("\n"));
     const { effects } = await operations.readmitAs({ ...request, dryRun: true });
@@ -84,7 +84,7 @@ export async function runMachineReadmit(word: string, options: ReadmitOptions): 
       await state.teardownAndDestroy(refOf(MachineRevocation, id));
       console.log(
         `machine ${
-          (await readHostNames(state)).withUuid(id)
+          (await readHostNames(state, [id])).withUuid(id)
         } is no longer revoked; reboot it, so that it creates a new WireGuard key`,
       );
     }

@@ -8,30 +8,28 @@ import { findResource } from "../../../lib/cosi/typed.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ANNOTATION_MACHINE_LOCKED, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { MachineStatus } from "../../../resources/machine/machine.ts";
-import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { disksOf, MachineStatus } from "../../../resources/machine/machine.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import type { OutputOptions } from "../output/formats.ts";
 import { formatFields, print, timeOrNull } from "../output/print.ts";
 import { labelWords } from "../output/rows.ts";
-import { disksOf, gigabytesOf, rowOf } from "./list.ts";
+import { gigabytesOf, listMachines, rowOf } from "./list.ts";
 import { resolveMachine } from "./name.ts";
-import type { Server } from "../answers.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
 import { describeVersion } from "../../../resources/cluster/running_versions.ts";
-import { readMachineConditions } from "../problems.ts";
 import { describeContent } from "../../../resources/machine/disks.ts";
 import { describeLock, findLockNote } from "../../../resources/maintenance/skips.ts";
 
 /** The fields of `machine list`, and more. */
-async function describe({ state, channel }: Server, word: string) {
+async function describe(state: State, word: string) {
   const id = await resolveMachine(state, word);
-  const [status, member, upgrade, node] = await Promise.all([
+  const [status, member, node, { machines: [row] }] = await Promise.all([
     findResource(state, MachineStatus, id),
     findResource(state, ClusterMachineStatus, id),
-    findResource(state, MachineUpgrade, id),
     findResource(state, MachineSetNode, id),
+    listMachines(state, { machine: id, withLabels: true }),
   ]);
-  if (status === undefined) {
+  if (status === undefined || row === undefined) {
     throw new CodedError(
       "notFound",
       `Cannot find machine "${word}": it has not joined this server`,
@@ -40,12 +38,7 @@ async function describe({ state, channel }: Server, word: string) {
   const { metadata, spec } = status;
   const { addresses = [], defaultGateways = [], networkLinks = [] } = spec.network ?? {};
   return {
-    ...rowOf(
-      status,
-      member,
-      upgrade,
-      (await readMachineConditions(channel, { machine: id })).get(id),
-    ),
+    ...rowOf(row),
     machineSet: node?.metadata.labels[LABEL_MACHINE_SET] ?? "",
     locked: ANNOTATION_MACHINE_LOCKED in (node?.metadata.annotations ?? {}),
     lockNote: findLockNote(node?.metadata.annotations[ANNOTATION_MACHINE_LOCKED]) ?? "",
@@ -116,6 +109,6 @@ export async function runMachineShow(
   word: string,
   options: ConnectOptions & OutputOptions,
 ): Promise<void> {
-  const machine = await withState(options, (state, channel) => describe({ state, channel }, word));
+  const machine = await withState(options, (state) => describe(state, word));
   print(options.output, machine, () => formatMachine(machine));
 }

@@ -3,17 +3,21 @@
 /** Describes the maintenance windows, pause and auto-repair status of a cluster. @module */
 
 import { type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
+import type { Awaitable } from "../../../lib/base/awaitable.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { findResource, findResources, selectionOf } from "../../../lib/cosi/typed.ts";
 import { parseDuration, printDuration } from "../../../lib/lang/duration.ts";
 import type {
   ClusterMaintenanceSpec as Spec,
+  MaintenancePause,
   MaintenanceWindow,
 } from "../../../proto/gen/batuta/maintenance_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { LABEL_CLUSTER, LABEL_NODE_NAME } from "../../../resources/labels.ts";
+import { GlobalPause } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { printTime } from "../../../resources/maintenance/pause.ts";
@@ -22,7 +26,6 @@ import { controlPlaneWatchMsOf, trialMsOf } from "../../../resources/maintenance
 import { createTable } from "../output/table.ts";
 import { listedNames, oneLine } from "../../../lib/base/words.ts";
 import { type Description, timeOrNull } from "../output/print.ts";
-import { findGlobalPause } from "../rollout/holds.ts";
 
 const MAX_NAMES = 10;
 
@@ -33,6 +36,13 @@ async function readMembers(state: State, cluster: string) {
     members.map(({ metadata: { id, labels } }) => [id, labels[LABEL_NODE_NAME]]),
   );
   return { members, nameOf: (id: string): string => oneLine(names.get(id) ?? id) };
+}
+
+async function readSlots(state: State, cluster: string) {
+  const sets = await state.list(MachineSet, selectionOf({ [LABEL_CLUSTER]: cluster }));
+  return await Promise.all(
+    sets.map(({ metadata }) => findResource(state, MachineSetSlots, metadata.id)),
+  );
 }
 
 function windowText(window: MaintenanceWindow, nowMs: number): string {
@@ -78,23 +88,28 @@ function ruleData({ repair }: Spec) {
   };
 }
 
+/** The stored global pause, which may have ended. Not every role may read it. */
+async function findGlobalPause(state: State): Promise<MaintenancePause | undefined> {
+  const pauses = await findResources(state, GlobalPause).catch((error) => {
+    if (codeOf(error) !== "permissionDenied") throw error;
+  });
+  return pauses?.[0]?.spec.pause;
+}
+
 /** Whether disruptive operations may start, and which changes are running or pending. */
 export async function describeMaintenance(
   state: State,
   cluster: string,
-  spec: Spec,
+  rules: Awaitable<Spec>,
 ): Promise<Description> {
+  const [spec, globalPause, { members, nameOf }, slots] = await Promise.all([
+    rules,
+    findGlobalPause(state),
+    readMembers(state, cluster),
+    readSlots(state, cluster),
+  ]);
   const nowMs = Date.now();
-  const hold = findHold(
-    { maintenance: spec, globalPause: await findGlobalPause(state) },
-    "request",
-    { nowMs },
-  );
-  const { members, nameOf } = await readMembers(state, cluster);
-  const sets = await findResources(state, MachineSet, selectionOf({ [LABEL_CLUSTER]: cluster }));
-  const slots = await Promise.all(
-    sets.map(({ metadata }) => findResource(state, MachineSetSlots, metadata.id)),
-  );
+  const hold = findHold({ maintenance: spec, globalPause }, "request", { nowMs });
   const busy = slots.flatMap((each) => each?.spec.slots ?? []).map(({ machine }) => machine);
   const pending = members.filter(({ spec }) => !spec.configUpToDate).map(({ metadata }) =>
     metadata.id
@@ -137,9 +152,13 @@ export async function describeMaintenance(
 export async function describeRepairs(
   state: State,
   cluster: string,
-  spec: Spec,
+  rules: Awaitable<Spec>,
 ): Promise<Description> {
-  const status = spec.repair && await findResource(state, ClusterRepairStatus, cluster);
+  const [spec, stored] = await Promise.all([
+    rules,
+    findResource(state, ClusterRepairStatus, cluster),
+  ]);
+  const status = spec.repair && stored;
   const { cases = [], events = [], reason = "" } = status?.spec ?? {};
   const data = {
     cluster,

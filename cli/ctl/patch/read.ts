@@ -3,88 +3,47 @@
 /** `batuta ctl patch list` and `show`, and the lookup of patch names. @module */
 
 import { CodedError } from "../../../lib/base/errors.ts";
-import { findNearest } from "../../../lib/base/nearest.ts";
-import type { Metadata } from "../../../lib/cosi/resource.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
 import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
-import { findResource, selectionOf } from "../../../lib/cosi/typed.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { ListService, type PatchList_Row } from "../../../proto/gen/batuta/lists_pb.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import {
-  LABEL_CLUSTER,
-  LABEL_CLUSTER_MACHINE,
-  LABEL_DISABLED,
-  LABEL_MACHINE,
-  LABEL_MACHINE_SET,
-} from "../../../resources/labels.ts";
-import { specOf, timeText } from "../../../resources/text/print.ts";
-import { usageError } from "../../usage.ts";
-import { getCluster } from "../cluster/list.ts";
+import { specOf } from "../../../resources/text/print.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { type HostNames, readHostNames, resolveMachine } from "../machine/name.ts";
-import { printRows } from "../output/rows.ts";
-import type { OutputOptions } from "../output/formats.ts";
-import { warnOfHolds } from "../rollout/holds.ts";
-import { readSelection } from "../usage.ts";
+import { isData, type OutputOptions } from "../output/formats.ts";
 import { print } from "../output/print.ts";
-import type { LabelQuery } from "../../../lib/cosi/state/label_query.ts";
-import { readStatuses } from "./statuses.ts";
+import { printRows } from "../output/rows.ts";
+import { askServer } from "../questions.ts";
+import { readSelection } from "../usage.ts";
+import { isForPeople, warnOfHolds } from "../warnings.ts";
 
 /** The option `--cluster` of the patch commands. */
 export interface PatchOptions extends ConnectOptions {
   readonly cluster?: string;
 }
 
-/** The scopes in the order in which they are applied, each with the label that names its target. */
-const SCOPES = [
-  { scope: "machine", label: LABEL_MACHINE },
-  { scope: "cluster", label: LABEL_CLUSTER },
-  { scope: "machine-set", label: LABEL_MACHINE_SET },
-  { scope: "cluster-machine", label: LABEL_CLUSTER_MACHINE },
-] as const;
-
-function scopeOf({ labels }: Metadata): { rank: number; scope: string; target: string } {
-  const rank = LABEL_MACHINE in labels ? 0 : SCOPES.findLastIndex(({ label }) => label in labels);
-  const { scope = "", label = "" } = SCOPES[rank] ?? {};
-  return { rank, scope, target: labels[label] ?? "" };
-}
-
-async function listPatches(
+async function findPatch(
   state: State,
-  word: string | undefined,
-  selector?: LabelQuery,
-): Promise<readonly RawResource[]> {
-  const labels = word === undefined ? {} : { [LABEL_CLUSTER]: await getCluster(state, word) };
-  return (await state.list(ConfigPatch, selectionOf(labels, selector?.terms))).filter((
-    { metadata },
-  ) => metadata.phase === "running");
+  word: string,
+  { cluster }: PatchOptions,
+): Promise<[PatchList_Row, RawResource]> {
+  const request = { patch: word.trim(), cluster: cluster?.trim(), withLabels: true };
+  const { patches: [row] } = await askServer(
+    state,
+    ListService,
+    (server) => server.listPatches(request),
+  );
+  if (row === undefined) throw new CodedError("internal", "The server's reply has no patch");
+  return [row, await state.get(refOf(ConfigPatch, row.id))];
 }
 
 /** Finds a patch by its ID, or by the annotation `name` that commands and templates give it. */
 export async function getPatch(
   state: State,
   word: string,
-  { cluster }: PatchOptions,
+  options: PatchOptions,
 ): Promise<RawResource> {
-  const [name, patches] = [word.trim(), await listPatches(state, cluster)];
-  const named = patches.filter(({ metadata }) => metadata.annotations.name === name);
-  const found = patches.find(({ metadata }) => metadata.id === name) ??
-    (named.length === 1 ? named[0] : undefined);
-  if (found !== undefined) return found;
-  if (named.length > 1) {
-    const ids = named.map(({ metadata }) => `  ${metadata.id}`).join("\n");
-    throw usageError(`${named.length} patches are called "${name}"; use one of these IDs:\n${ids}`);
-  }
-  const nearest = findNearest(
-    name,
-    patches.flatMap(({ metadata }) => [metadata.id, metadata.annotations.name ?? ""]),
-  );
-  throw new CodedError(
-    "notFound",
-    `Cannot find config patch "${name}": ${
-      nearest ? `did you mean "${nearest}"?` : 'see "batuta ctl patch list"'
-    }`,
-  );
+  return (await findPatch(state, word, options))[1];
 }
 
 /** The text of a patch. The server's YAML has it even if the client compressed it. */
@@ -104,64 +63,45 @@ export async function runPatchShow(
   word: string,
   options: PatchOptions & OutputOptions,
 ): Promise<void> {
-  const patch = await withState(options, (state) => getPatch(state, word, options));
+  const [row, patch] = await withState(options, (state) => findPatch(state, word, options));
   const content = textOfPatch(patch);
   const text = () => content.endsWith("\n") ? content : `${content}\n`;
-  print(options.output, { ...rowOf(patch.metadata), content }, text);
+  print(options.output, { ...rowOf(row), content }, text);
 }
 
-function rowOf(patch: Metadata, names?: HostNames) {
-  const { scope, target } = scopeOf(patch);
-  return {
-    id: patch.id,
-    name: patch.annotations.name ?? "",
-    cluster: patch.labels[LABEL_CLUSTER] ?? "",
-    scope,
-    target: names?.inText(target) ?? target,
-    enabled: !(LABEL_DISABLED in patch.labels),
-    updated: timeText(patch.updated ?? patch.created),
-    owner: patch.owner,
-    labels: patch.labels,
-  };
-}
-
-/** Returns a test for the patches that select a machine. */
-async function selectorOf(state: State, word: string): Promise<(patch: Metadata) => boolean> {
-  const id = await resolveMachine(state, word);
-  const node = (await findResource(state, MachineSetNode, id))?.metadata.labels ?? {};
-  const targets = [id, node[LABEL_CLUSTER], node[LABEL_MACHINE_SET], id];
-  return (patch) => {
-    const { rank, target } = scopeOf(patch);
-    return targets[rank] === target &&
-      (rank === 0 || patch.labels[LABEL_CLUSTER] === node[LABEL_CLUSTER]);
-  };
+function rowOf(row: PatchList_Row) {
+  const { id, name, cluster, scope, target, enabled, updated, owner, labels } = row;
+  return { id, name, cluster, scope, target, enabled, updated, owner, labels };
 }
 
 /** Prints one line for each patch. */
 export async function runPatchList(
   options: PatchOptions & OutputOptions & { readonly machine?: string; readonly selector?: string },
 ): Promise<void> {
-  const { cluster, machine, output } = options;
-  const [selector] = readSelection(options.selector).labelQueries ?? [];
-  await withState(options, async (state, channel) => {
-    const isWanted = machine === undefined ? () => true : await selectorOf(state, machine);
-    const names = output === "table" || output === "wide" ? await readHostNames(state) : undefined;
-    const patches = (await listPatches(state, cluster, selector)).map(({ metadata }) => metadata)
-      .filter(isWanted).sort((a, b) => scopeOf(a).rank - scopeOf(b).rank);
-    const byCluster = Map.groupBy(patches, ({ labels }) => labels[LABEL_CLUSTER] ?? "");
-    const statusOf = await readStatuses({ state, channel }, output === "name" ? [] : patches);
-    const rows = [...byCluster.keys()].sort().flatMap((name) =>
-      (byCluster.get(name) ?? []).map((patch) => {
-        const { phase, text } = statusOf(patch);
-        return { ...rowOf(patch, names), status: names ? text : phase, statusText: text };
-      })
-    );
-    printRows(rows, output, {
-      key: "id",
-      wide: ["updated", "owner"],
-      dataOnly: ["labels", "statusText"],
-      empty: "no config patches",
-    });
+  const { selector, output } = options;
+  readSelection(selector);
+  const request = {
+    selector,
+    cluster: options.cluster?.trim(),
+    machine: options.machine?.trim(),
+    withStatus: output !== "name",
+    withLabels: isData(output),
+  };
+  const { patches, warnings } = await withState(
+    options,
+    (state) => askServer(state, ListService, (server) => server.listPatches(request)),
+  );
+  const rows = patches.map((row) => ({
+    ...rowOf(row),
+    target: isForPeople(output) ? row.targetName : row.target,
+    status: isForPeople(output) ? row.statusText : row.status,
+    statusText: row.statusText,
+  }));
+  printRows(rows, output, {
+    key: "id",
+    wide: ["updated", "owner"],
+    dataOnly: ["labels", "statusText"],
+    empty: "no config patches",
   });
-  await warnOfHolds(options);
+  if (isForPeople(output)) warnOfHolds(warnings);
 }

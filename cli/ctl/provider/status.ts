@@ -69,13 +69,14 @@ export async function requireProvider(state: State, id: string): Promise<void> {
 /** Prints one line for each provider. */
 export async function runProviderList(options: Options): Promise<void> {
   await withState(options, async (state) => {
-    const [requests, machines] = [
-      await state.list(MachineRequest),
-      await state.list(InfraMachineRegistration),
-    ];
-    const reasons = await reasonsOf(state, InfraProvider);
-    const providers = await byId(state, InfraProvider);
-    const rows = (await findResources(state, InfraProviderCombinedStatus)).map(
+    const [requests, machines, reasons, providers, statuses] = await Promise.all([
+      state.list(MachineRequest),
+      state.list(InfraMachineRegistration),
+      reasonsOf(state, InfraProvider),
+      byId(state, InfraProvider),
+      findResources(state, InfraProviderCombinedStatus),
+    ]);
+    const rows = statuses.map(
       ({ metadata: { id, labels, annotations }, spec }) => {
         const count = (all: typeof requests) =>
           all.filter(({ metadata }) => metadata.labels[LABEL_INFRA_PROVIDER_ID] === id).length;
@@ -108,20 +109,27 @@ export async function runProviderList(options: Options): Promise<void> {
 /** Prints one line for each request of a provider, or each machine of a static one. */
 export async function runProviderStatus(id: string, options: Options): Promise<void> {
   await withState(options, async (state) => {
-    await requireProvider(state, id);
-    const warning = (await findResource(state, InfraProviderCombinedStatus, id))?.spec.joinWarning;
-    const trouble = (await reasonsOf(state, InfraProvider)).get(id) ?? oneLine(warning ?? "");
+    const [, combined, reasons, status] = await Promise.all([
+      requireProvider(state, id),
+      findResource(state, InfraProviderCombinedStatus, id),
+      reasonsOf(state, InfraProvider),
+      findResource(state, InfraProviderStatus, id),
+    ]);
+    const trouble = reasons.get(id) ?? oneLine(combined?.spec.joinWarning ?? "");
     if (trouble !== "") console.error(`batuta: ${trouble}`);
-    const labels = (await findResource(state, InfraProviderStatus, id))?.metadata.labels ?? {};
+    const labels = status?.metadata.labels ?? {};
     const print = LABEL_STATIC_PROVIDER in labels ? printMachines : printRequests;
     await print(state, selectionOf({ [LABEL_INFRA_PROVIDER_ID]: id }), options.output);
   });
 }
 
 async function printRequests(state: State, own: Selection, format: Format): Promise<void> {
-  const statuses = await byId(state, ClusterMachineRequestStatus, own);
-  const reasons = await reasonsOf(state, MachineRequest);
-  const rows = (await state.list(MachineRequest, own)).map(
+  const [statuses, reasons, requests] = await Promise.all([
+    byId(state, ClusterMachineRequestStatus, own),
+    reasonsOf(state, MachineRequest),
+    state.list(MachineRequest, own),
+  ]);
+  const rows = requests.map(
     ({ metadata: { id, labels, phase } }) => {
       const { stage = Stage.PENDING, machineUuid = "", status = "" } = statuses.get(id)?.spec ?? {};
       const isLeaving = phase === "tearingDown";
@@ -140,9 +148,12 @@ async function printRequests(state: State, own: Selection, format: Format): Prom
 }
 
 async function printMachines(state: State, own: Selection, format: Format): Promise<void> {
-  const configs = await byId(state, InfraMachineConfig);
-  const reasons = await reasonsOf(state, InfraMachineRegistration);
-  const rows = (await findResources(state, MachineStatus, own)).map((
+  const [configs, reasons, machines] = await Promise.all([
+    byId(state, InfraMachineConfig),
+    reasonsOf(state, InfraMachineRegistration),
+    findResources(state, MachineStatus, own),
+  ]);
+  const rows = machines.map((
     { metadata: { id }, spec },
   ) => ({
     machine: id,

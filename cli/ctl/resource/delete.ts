@@ -34,10 +34,10 @@ import {
   warnOfOwners,
 } from "../plan/change_set.ts";
 import { untilInterrupted } from "../signal.ts";
-import { resolveType } from "./type_names.ts";
+import { resolveResources } from "./type_names.ts";
 import { readSelector, readTimeout } from "../usage.ts";
 import { usageError } from "../../usage.ts";
-import { readHostNames, resolveIds } from "../machine/name.ts";
+import { readHostNames } from "../machine/name.ts";
 import { acrossRestarts, withTimeout } from "../live_view.ts";
 import type { WaitOptions } from "../wait_options.ts";
 import { type DryRunOptions, planDryRun, printDryRun } from "../plan/dry_run.ts";
@@ -73,18 +73,18 @@ export async function runDelete(
   const query = selector === undefined ? undefined : readSelector(selector);
   const timeoutMs = readTimeout(options.timeout);
   await withState(options, async (state, channel) => {
-    const definition = await resolveType(state, word, options.namespace);
-    const namespace = options.namespace ?? definition.namespace;
+    const definition = await resolveResources(state, word, ids, options.namespace);
+    const { namespace } = definition;
     const kind = { namespace, type: definition.type };
     const found = query === undefined
-      ? await resolveIds(state, kind, ids)
+      ? definition.ids
       : (await state.list(kind, { labelQueries: [query] })).map(({ metadata }) => metadata.id);
     const refs = found.map((id) => ({ ...kind, id }));
     await warnOfOwners(channel, refs.map(deleteChange));
     if (options.dryRun) {
       if (query === undefined) await Promise.all(refs.map((ref) => state.get(ref)));
       if (refs.length === 0) return printDryRun("delete nothing");
-      const names = found.map((await readHostNames(state)).withUuid);
+      const names = found.map((await readHostNames(state, found)).withUuid);
       return await planDryRun(
         channel,
         refs.map(deleteChange),
@@ -97,7 +97,9 @@ export async function runDelete(
     // A plan ignores a missing resource, but a typo should fail before the question.
     if (asks && refs.length <= MAX_NAMES) await Promise.all(refs.map((ref) => state.get(ref)));
     const ask = async (): Promise<void> => {
-      const names = (await readHostNames(state)).inText(found.slice(0, MAX_NAMES).join(", "));
+      const names = (await readHostNames(state, found)).inText(
+        found.slice(0, MAX_NAMES).join(", "),
+      );
       const more = found.length > MAX_NAMES ? ` and ${found.length - MAX_NAMES} more` : "";
       await confirm({
         question: `Delete ${definition.displayType} ${names}${more}?`,

@@ -26,9 +26,8 @@ import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { applyDraft, type Outcome } from "./apply.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { findReadOnlyChanges, readDocuments } from "../../../resources/text/document.ts";
-import { resolveType } from "./type_names.ts";
+import { resolveResources } from "./type_names.ts";
 import { yamlDocument } from "../../../resources/text/print.ts";
-import { resolveIds } from "../machine/name.ts";
 import { subjectsOf } from "../rollout/subjects.ts";
 import { type DryRunOptions, planDryRun } from "../plan/dry_run.ts";
 
@@ -64,9 +63,13 @@ export async function runEdit(
   options: ConnectOptions & ConsentOptions & DryRunOptions & { readonly namespace?: string },
 ): Promise<void> {
   await withState(options, async (state, channel) => {
-    const { type, namespace } = await resolveType(state, word);
-    const kind = { namespace: options.namespace ?? namespace, type };
-    const [id = name] = await resolveIds(state, kind, [name]);
+    const { type, namespace, ids: [id = name] } = await resolveResources(
+      state,
+      word,
+      [name],
+      options.namespace,
+    );
+    const kind = { namespace, type };
     const stored = await state.get({ ...kind, id });
     const before = yamlDocument(stored);
     subjectsOf(state).addResource(stored.metadata);

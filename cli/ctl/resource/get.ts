@@ -6,18 +6,18 @@
  * @module
  */
 
-import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
 import type { Selection, State, StateEvent } from "../../../lib/cosi/state/state.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { untilInterrupted } from "../signal.ts";
-import { listDefinitions, resolveType, type TypeDefinition } from "./type_names.ts";
+import { listDefinitions, resolveResources } from "./type_names.ts";
 import { readSelection } from "../usage.ts";
 import { usageError } from "../../usage.ts";
 import type { Column } from "../../../resources/text/print.ts";
 import { createPrinter, type Shown } from "./output.ts";
 import { createTable } from "../output/table.ts";
 import { isColorTerminal, writeOutput } from "../../output_write.ts";
-import { hasMachineIds, readHostNames, resolveIds } from "../machine/name.ts";
+import { readHostNames } from "../machine/name.ts";
+import { hasMachineIds } from "../../../resources/machine/machine_ids.ts";
 import type { Format, OutputOptions } from "../output/formats.ts";
 import { print } from "../output/print.ts";
 
@@ -53,20 +53,20 @@ export async function runGet(
   }
   const selection = readSelection(selector);
   await withState(options, async (state) => {
-    const definition = await resolveType(state, word, options.namespace);
+    const definition = await resolveResources(state, word, ids, options.namespace);
     if (definition.type.startsWith("RedactedClusterMachineConfigs.")) {
       console.error('batuta: this type stays empty; run "batuta ctl machine config MACHINE"');
     }
-    const namespace = options.namespace ?? definition.namespace;
+    const { namespace, type, ids: found } = definition;
     const isTable = options.output === "table" || options.output === "wide";
     const columns = isTable
       ? (await import("../../../resources/text/columns.ts")).columnsOf(definition)
       : [];
-    const found = await resolveIds(state, { namespace, type: definition.type }, ids);
     const lacksNames = isTable && hasMachineIds(definition) &&
       !columns.some(({ name }) => /^(?:hostname|node)$/i.test(name));
-    const hostnameOf = lacksNames ? (await readHostNames(state)).of : undefined;
-    const target = { definition, columns, hostnameOf, namespace, ids: found, selection };
+    const readNames = async () =>
+      lacksNames ? (await readHostNames(state, ids.length > 0 ? found : undefined)).of : undefined;
+    const target = { type, columns, readNames, namespace, ids: found, selection };
     if (options.watch === true) await watch(state, target, options);
     else await show(state, target, options);
   });
@@ -74,23 +74,25 @@ export async function runGet(
 
 /** The resources that a command selects. */
 interface Target {
-  readonly definition: TypeDefinition;
+  readonly type: string;
   readonly columns: readonly Column[];
-  readonly hostnameOf: ((id: string) => string) | undefined;
+  readNames(): Promise<((id: string) => string) | undefined>;
   readonly namespace: string;
   readonly ids: readonly string[];
   readonly selection: Selection;
 }
 
 async function show(state: State, target: Target, { output }: GetOptions): Promise<void> {
-  const { definition, namespace, ids, selection } = target;
-  const { type } = definition;
-  const resources: readonly RawResource[] = ids.length > 0
-    ? await Promise.all(ids.map((id) => state.get({ namespace, type, id })))
-    : await state.list({ namespace, type }, selection);
+  const { type, namespace, ids, selection } = target;
+  const [resources, hostnameOf] = await Promise.all([
+    ids.length > 0
+      ? Promise.all(ids.map((id) => state.get({ namespace, type, id })))
+      : state.list({ namespace, type }, selection),
+    target.readNames(),
+  ]);
   const printer = createPrinter(output, target.columns, {
     watch: false,
-    hostnameOf: target.hostnameOf,
+    hostnameOf,
     isTerminal: Deno.stdout.isTerminal(),
     single: ids.length === 1,
     bold: isColorTerminal(),
@@ -104,11 +106,10 @@ async function show(state: State, target: Target, { output }: GetOptions): Promi
 }
 
 async function watch(state: State, target: Target, { output }: GetOptions): Promise<void> {
-  const { definition, namespace, ids: [id], selection } = target;
-  const { type } = definition;
+  const { type, namespace, ids: [id], selection } = target;
   const printer = createPrinter(output, target.columns, {
     watch: true,
-    hostnameOf: target.hostnameOf,
+    hostnameOf: await target.readNames(),
     isTerminal: Deno.stdout.isTerminal(),
     single: false,
     bold: isColorTerminal(),

@@ -15,6 +15,7 @@ import {
 } from "../../../resources/cluster/setting_fields.ts";
 import type { Setting, SettingGroup } from "../../../resources/cluster/setting_declaration.ts";
 import { SETTINGS, settingsOf } from "../../../resources/cluster/settings.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import {
   ClusterIndependence,
@@ -35,10 +36,11 @@ import { readHostNames } from "../machine/name.ts";
 import { describeMaintenance, describeRepairs } from "../maintenance/show.ts";
 import type { OutputOptions } from "../output/formats.ts";
 import { type Description, formatFields, print } from "../output/print.ts";
+import { readingOnce } from "../questions.ts";
 import { readBalancer } from "./cluster_policy.ts";
 import { controlPlanesOf } from "./cluster_set.ts";
 import { readLists } from "./extensions.ts";
-import { readClusterScope } from "./scope.ts";
+import { readPatches } from "./scope.ts";
 import { vipOf } from "./vip.ts";
 
 /** A Reader may not see patches. */
@@ -62,17 +64,18 @@ function rowsOf(dependencies: readonly ServerDependency[] = []) {
 }
 
 async function describeBasics(state: State, id: string): Promise<Description> {
-  const [{ metadata, spec }, balancer, policy, lists, sets, names, scope, independence] =
-    await Promise.all([
+  const labels = { [LABEL_CLUSTER]: id };
+  const [{ metadata, spec }, balancer, policy, lists, sets, patches, independence] = await Promise
+    .all([
       readCluster(state, id),
       readBalancer(state, id),
       findResource(state, RiskPolicy, RISK_POLICY_ID),
       readLists(state, id),
       listSets(state, id),
-      readHostNames(state),
-      readClusterScope(state, id).catch(unlessDenied),
+      readPatches(state, labels).catch(unlessDenied),
       findResource(state, ClusterIndependence, id),
     ]);
+  const scope = patches && { labels, members: [], patches };
   const data = {
     talos: spec.talosVersion,
     kubernetes: spec.kubernetesVersion,
@@ -94,6 +97,7 @@ async function describeBasics(state: State, id: string): Promise<Description> {
       ) => [key.replace(/.*\//, ""), metadata.annotations[key] ?? null]),
     ),
   };
+  const names = await readHostNames(state, data.extensions.map(({ target }) => target));
   const text = formatFields({
     "Talos": [data.talos],
     "Kubernetes": [data.kubernetes],
@@ -126,14 +130,13 @@ async function describeBasics(state: State, id: string): Promise<Description> {
 
 /** All settings of a cluster, in sections. */
 export async function describeCluster(state: State, id: string): Promise<Description> {
-  const rules = (await findResource(state, ClusterMaintenance, id))?.spec ??
-    create(ClusterMaintenance.schema);
+  const rules = findResource(state, ClusterMaintenance, id)
+    .then((stored) => stored?.spec ?? create(ClusterMaintenance.schema));
   const section = async (key: string, heading: string, described: Promise<Description>) => (
     { key, heading, ...await described }
   );
-  const { metadata } = await readCluster(state, id);
   const group = async (key: string, heading: SettingGroup, described: Promise<Description>) => {
-    const { data, text } = await described;
+    const [{ data, text }, { metadata }] = await Promise.all([described, readCluster(state, id)]);
     const fields = fieldsOf(settingsIn(heading).filter(isPlainSetting), metadata);
     return { key, heading, data, text: text + formatFields(fields) };
   };
@@ -158,7 +161,10 @@ export async function runClusterShow(
   word: string | undefined,
   options: ConnectOptions & OutputOptions,
 ): Promise<void> {
-  await withState(options, async (state) => {
+  await withState(options, async (remote) => {
+    const state = readingOnce(remote);
+    // Further reads depend on the sets, so these come with the first reply. An error comes later.
+    if (word !== undefined) listSets(state, word.trim()).catch(() => {});
     const { data, text } = await describeCluster(state, await getCluster(state, word));
     print(options.output, data, () => text);
   });

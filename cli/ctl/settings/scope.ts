@@ -68,7 +68,8 @@ export function nameOf({ metadata, spec }: Resource<typeof MachineStatus>): stri
   return spec.network?.hostname || metadata.id;
 }
 
-async function readPatches(state: State, labels: Pairs): Promise<Patch[]> {
+/** The patches with these labels. */
+export async function readPatches(state: State, labels: Pairs): Promise<Patch[]> {
   const patches = await state.list(ConfigPatch, selectionOf(labels)).catch((error) => {
     // A role on one cluster cannot read the patches that belong to no cluster.
     if (codeOf(error) !== "permissionDenied" || !(LABEL_MACHINE in labels)) throw error;

@@ -4,6 +4,7 @@
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
+import type { Metadata } from "../../../lib/cosi/resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { draftOf, findResource, findResources, newMetadata } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -36,15 +37,17 @@ async function currentRevision(state: State): Promise<string> {
 /** Lists each cluster with its revision and the current one. */
 export function runStatus(options: ConnectOptions & { readonly output: Format }): Promise<void> {
   return withState(options, async (state) => {
-    const current = await currentRevision(state);
-    const rows = [];
-    for (const { metadata: { id } } of await findResources(state, Cluster)) {
-      const revision = siteRevisionOf(
-        await findResource(state, ClusterSite, id),
-        await findResource(state, ClusterConfigVersion, id),
-      ) ?? NO_REVISION;
-      rows.push({ cluster: id, revision, current, outdated: revision !== current });
-    }
+    const [current, clusters, sites, versions] = await Promise.all([
+      currentRevision(state),
+      state.list(Cluster),
+      findResources(state, ClusterSite),
+      findResources(state, ClusterConfigVersion),
+    ]);
+    const rows = clusters.map(({ metadata: { id } }) => {
+      const isOwn = ({ metadata }: { readonly metadata: Metadata }) => metadata.id === id;
+      const revision = siteRevisionOf(sites.find(isOwn), versions.find(isOwn)) ?? NO_REVISION;
+      return { cluster: id, revision, current, outdated: revision !== current };
+    });
     const empty = `no clusters; the current site revision is ${current}`;
     printRows(rows, options.output, { key: "cluster", wide: [], empty });
   });

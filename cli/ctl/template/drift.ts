@@ -9,27 +9,29 @@ import { refOf } from "../../../lib/cosi/resource.ts";
 import { findResource } from "../../../lib/cosi/typed.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { type Action, ActionSchema } from "../../../proto/gen/batuta/preview_pb.ts";
+import type { Risk } from "../../../proto/gen/batuta/risk_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { ClusterRiskStatus, describeRisk } from "../../../resources/risk/risk.ts";
 import type { SyncRequest } from "./plan.ts";
 
+/** The risks of drift in the clusters of the templates. */
+export async function readDrifts({ state, templates }: SyncRequest): Promise<Risk[]> {
+  const statuses = await Promise.all(
+    templates.map(({ cluster }) =>
+      findResource(state, ClusterRiskStatus, cluster).catch((error) => {
+        if (codeOf(error) !== "permissionDenied") throw error;
+      })
+    ),
+  );
+  return statuses.flatMap((status) => status?.spec.risks ?? [])
+    .filter(({ code }) => code === RiskReason.ConfigDrift.code);
+}
+
 /** The warnings of drift that the plan does not list as a risk, because it changes no such machine. */
-export async function warnOfDrift(
-  { state, templates }: SyncRequest,
-  { preview }: ChangePlan,
-): Promise<Action[]> {
-  const warnings: Action[] = [];
-  for (const { cluster } of templates) {
-    const status = await findResource(state, ClusterRiskStatus, cluster).catch((error) => {
-      if (codeOf(error) !== "permissionDenied") throw error;
-    });
-    for (const risk of status?.spec.risks ?? []) {
-      if (risk.code !== RiskReason.ConfigDrift.code) continue;
-      if (preview?.risks.some(({ id }) => id === risk.id)) continue;
-      const text = `On ${listedNames(risk.machines)}, ${describeRisk(risk)}.`;
-      warnings.push(create(ActionSchema, { ref: refOf(Cluster, cluster), text, isWarning: true }));
-    }
-  }
-  return warnings;
+export function warnOfDrift(drifts: readonly Risk[], { preview }: ChangePlan): Action[] {
+  return drifts.filter((risk) => !preview?.risks.some(({ id }) => id === risk.id)).map((risk) => {
+    const text = `On ${listedNames(risk.machines)}, ${describeRisk(risk)}.`;
+    return create(ActionSchema, { ref: refOf(Cluster, risk.cluster), text, isWarning: true });
+  });
 }

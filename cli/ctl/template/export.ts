@@ -16,6 +16,7 @@ import { replacePrivateFile } from "../../replace_file.ts";
 import { usageError } from "../../usage.ts";
 import { getCluster } from "../cluster/list.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
+import { readingOnce } from "../questions.ts";
 import { parseValues } from "../../../lib/lang/yaml/value.ts";
 import { formatData } from "../output/print.ts";
 import { isData, type OutputOptions } from "../output/formats.ts";
@@ -28,16 +29,15 @@ interface ExportCommandOptions extends ConnectOptions, OutputOptions, ExportOpti
 
 /** The patches that the cluster's machines have in any cluster, as far as the user may see them. */
 async function listMachinePatches(state: State, cluster: string): Promise<ResourceDraft[]> {
-  const nodes = await findResources(
-    state,
-    MachineSetNode,
-    selectionOf({ [LABEL_CLUSTER]: cluster }),
-  );
+  const withoutCluster = { key: LABEL_CLUSTER, op: "exists", values: [], invert: true } as const;
+  const [nodes, patches] = await Promise.all([
+    findResources(state, MachineSetNode, selectionOf({ [LABEL_CLUSTER]: cluster })),
+    state.list(ConfigPatch, selectionOf({}, [withoutCluster])).catch((error) => {
+      if (codeOf(error) !== "permissionDenied") throw error;
+      return [];
+    }),
+  ]);
   const members = new Set(nodes.map(({ metadata }) => metadata.id));
-  const patches = await state.list(ConfigPatch).catch((error) => {
-    if (codeOf(error) !== "permissionDenied") throw error;
-    return [];
-  });
   return patches.filter(({ metadata }) => members.has(machineOfPatch(metadata) ?? ""));
 }
 
@@ -56,9 +56,10 @@ export async function runExport(
       `Cannot write "${file}": it exists; to replace it, pass --force`,
     );
   }
-  const { documents, skipped, disabled } = await withState(options, async (state) => {
+  const { documents, skipped, disabled } = await withState(options, async (remote) => {
+    const state = readingOnce(remote);
     const cluster = await getCluster(state, word ?? options.cluster);
-    const resources = await listMachinePatches(state, cluster);
+    const resources = listMachinePatches(state, cluster);
     return exportTemplate(cluster, await readExisting(state, { cluster, resources }), options);
   });
   for (const { name, reason } of skipped) {

@@ -123,8 +123,9 @@ export async function planTemplates(
   refuseOverlap(request);
   const sets: ChangeSet[] = [];
   const downgrades: Action[] = [];
-  for (const template of templates) {
-    const existing = await readExisting(state, template);
+  const compare = async (template: RenderedTemplate) =>
+    [template, await readExisting(state, template)] as const;
+  for (const [template, existing] of await Promise.all(templates.map(compare))) {
     sets.push(planSync(template, existing, options));
     const ref = refOf(Cluster, template.cluster);
     for (const text of options.dryRun ? findChannelVersions(template, existing) : []) {

@@ -10,6 +10,7 @@
 import { type Clock, systemClock } from "../../base/clock.ts";
 import { CodedError, codeOf, type ErrorCode } from "../../base/errors.ts";
 import type { Channel } from "../../rpc/channel.ts";
+import type { Calls } from "../../rpc/client.ts";
 import type { Kind } from "../resource.ts";
 import { BYTES, joinPieces, ProtoReader, VARINT } from "../state/proto_bytes.ts";
 import { RawResource } from "../state/raw_resource.ts";
@@ -37,8 +38,19 @@ const ON_UPDATE: Renames = {
 };
 const ON_REMOVAL: Renames = { permissionDenied: "ownerConflict", failedPrecondition: "conflict" };
 
+/** A state on a server, with the channel to that server's other services. */
+export interface RemoteState extends State {
+  readonly channel: Calls;
+}
+
+/** The channel of a remote state, or of a copy of one. */
+export function channelOf(state: State & Partial<RemoteState>): Calls {
+  if (state.channel === undefined) throw new TypeError("The state is not that of a server");
+  return state.channel;
+}
+
 /** Creates a `State` that calls the `cosi.resource.State` service over a channel. */
-export function createRemoteState(channel: Channel, options: RemoteStateOptions = {}): State {
+export function createRemoteState(channel: Channel, options: RemoteStateOptions = {}): RemoteState {
   const { clock = systemClock } = options;
   const call = async (
     method: string,
@@ -65,6 +77,7 @@ export function createRemoteState(channel: Channel, options: RemoteStateOptions 
       clock,
     });
   return {
+    channel,
     async get(ref) {
       return resourceIn(await call("Get", writeGetRequest(ref), {}));
     },

@@ -16,6 +16,7 @@ import {
 } from "../../rpc/grpc/service.ts";
 import type { Ref } from "../resource.ts";
 import type { AccessPolicy, AccessTarget } from "./access_policy.ts";
+import { getAllowed, type GuardedState, openList } from "./allowed_reads.ts";
 import type { StateCore } from "../state/core.ts";
 import { Replies, type YamlSpecOf } from "./replies.ts";
 import type { RawResource } from "../state/raw_resource.ts";
@@ -28,7 +29,7 @@ import {
   type WatchRequest,
 } from "./requests.ts";
 import { checkDraft, checkNames, type NameLimits, withNameLimits } from "./request_limits.ts";
-import { notFound, rebased } from "../state/rules.ts";
+import { rebased } from "../state/rules.ts";
 import { longLoops } from "../state/slices.ts";
 import type { ResourceDraft, StateEvent } from "../state/state.ts";
 import { filterEvents } from "./watch_filter.ts";
@@ -88,6 +89,7 @@ export function createStateService(state: StateCore, options: StateServiceOption
 class Handlers {
   readonly #state: StateCore;
   readonly #policy: AccessPolicy | undefined;
+  readonly #guarded: GuardedState;
   readonly #replies: Replies;
   readonly #isDeclared: (type: string) => boolean;
   readonly #removalOf: ((ref: Ref) => Removal | undefined) | undefined;
@@ -98,6 +100,7 @@ class Handlers {
   constructor(state: StateCore, options: StateServiceOptions) {
     this.#state = state;
     this.#policy = options.policy;
+    this.#guarded = { state, policy: options.policy };
     this.#replies = new Replies(options.yamlSpecOf);
     this.#isDeclared = options.isDeclared ?? (() => false);
     this.#removalOf = options.removalOf;
@@ -113,24 +116,14 @@ class Handlers {
 
   get(request: Uint8Array, context: CallContext): Uint8Array | Promise<Uint8Array> {
     const ref = this.#readRef(request);
-    this.#policy?.check("get", ref, context);
-    const settling = this.#policy?.settle?.(ref.type, ref.id) ?? this.#policy?.load?.(ref);
-    if (settling === undefined) return this.#get(ref, context);
-    return settling.then(() => {
-      // The resource may have moved to another owner or cluster in the meantime.
-      this.#policy?.check("get", ref, context);
-      return this.#get(ref, context);
-    });
+    const found = getAllowed(this.#guarded, ref, context);
+    return found instanceof Promise
+      ? found.then((resource) => this.#replies.message(resource))
+      : this.#replies.message(found);
   }
 
   #stateOf(target: AccessTarget, context: CallContext): StateCore {
     return this.#policy?.computed?.(target, context) ?? this.#state;
-  }
-
-  #get(ref: Ref, context: CallContext): Uint8Array {
-    const resource = this.#stateOf(ref, context).peek(ref);
-    if (resource === undefined) throw notFound(ref);
-    return this.#messageFor(resource, context);
   }
 
   #messageFor(resource: RawResource, context: CallContext): Uint8Array {
@@ -140,14 +133,7 @@ class Handlers {
   async list(request: Uint8Array, context: CallContext, sink: MessageSink): Promise<void> {
     const query = readListRequest(request);
     checkNames(query, this.#nameLimits);
-    this.#policy?.check("list", query, context);
-    const settling = this.#policy?.settle?.(query.type) ?? this.#policy?.load?.(query);
-    if (settling !== undefined) await settling;
-    // Spread concurrent list requests over several ticks.
-    const before = longLoops.pause();
-    if (before !== undefined) await before;
-    const isVisible = this.#policy?.filterOf?.(query, context);
-    const resources = await this.#stateOf(query, context).list(query, query);
+    const { resources, isVisible } = await openList(this.#guarded, query, context);
     let steps = 0;
     for (const resource of resources) {
       const isHidden = isVisible?.(resource.metadata) === false;

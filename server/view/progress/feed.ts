@@ -8,7 +8,7 @@ import { SHOW_WAIT_AFTER_MS } from "../../../lib/base/reason.ts";
 import { withServerFaults } from "../explain/server_causes.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import type { StateCore } from "../../../lib/cosi/state/core.ts";
-import { peekResource } from "../../../lib/cosi/typed.ts";
+import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import {
   ClusterProgressSchema,
   type RolloutBlocker,
@@ -67,18 +67,17 @@ const RECONCILING_EXPIRY_MS = 0;
 const BUSY_EXPIRY_MS = 5_000;
 const MAX_PROBLEMS = 50;
 
-/** Authorizes the query as a read of the cluster, and returns its feed. */
-export function progressFeed(
-  { authorizer, state, runtime }: ProgressSource,
+/** Authorizes the query as a read of the cluster, and returns the function that answers it. */
+export function createProgressReader(
+  { authorizer, runtime }: ProgressSource,
   id: string,
-  subscription: Subscription,
+  { caller, clock }: Pick<Subscription, "caller" | "clock">,
   readable: Readable,
-): Feed {
-  const { caller, clock } = subscription;
+): (state: StateView) => ReturnType<typeof describeCluster> {
   authorizer.allow(caller, "watch", readRef(refOf(Cluster, id)));
   authorizer.allow(caller, "watch", ControllerWait);
   let looks = FIRST_LOOKS;
-  return derivedFeed(state, subscription, async (state) => {
+  return async (state) => {
     // `listBlockers` needs the start of a tick.
     await clock.sleep(1);
     for (; looks > 0; looks--) {
@@ -93,7 +92,20 @@ export function progressFeed(
       runtime,
       clock.nowMs(),
     );
-    const progress = await describeCluster({ state, runtime }, reader, id, readable);
+    return await describeCluster({ state, runtime }, reader, id, readable);
+  };
+}
+
+/** Authorizes the query, and returns its feed. */
+export function progressFeed(
+  source: ProgressSource,
+  id: string,
+  subscription: Subscription,
+  readable: Readable,
+): Feed {
+  const read = createProgressReader(source, id, subscription, readable);
+  return derivedFeed(source.state, subscription, async (state) => {
+    const progress = await read(state);
     const { blockers = [], operations = [] } = progress;
     const isReconciling = blockers.some(({ kind }) => kind === Kind.RECONCILE);
     const isBusy = blockers.length > 0 || operations.some(({ phase }) => phase !== "watching");

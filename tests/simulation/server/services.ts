@@ -27,6 +27,8 @@ import { createStagedUpgradeService } from "../../../server/services/staged_upgr
 import { Announcements } from "../../../server/view/announcement_feed.ts";
 import { readOpenProblems } from "../../../server/view/explain/open_problems.ts";
 import { shareFleet } from "../../../server/view/fleet/table.ts";
+import { createListService } from "../../../server/view/lists/service.ts";
+import { createNameService } from "../../../server/view/names/service.ts";
 import { createViewService, type ViewOptions } from "../../../server/view/service.ts";
 
 /** The parts of one server process. */
@@ -72,7 +74,10 @@ export function scanOf(parts: Pick<ServiceParts, "clock" | "signal" | "state">):
 export function createCliServices(parts: ServiceParts): Service[] {
   const { state, policy, clock, decompressor: { decompress } } = parts;
   const yamlSpecOf = createYamlSpecOf(CATALOGUE, decompress);
+  const fleet = shareFleet(parts);
   return [
+    createNameService(parts),
+    createListService({ ...parts, fleet }),
     createStateService(state, {
       policy: withDeletionProtection(policy, state, clock),
       yamlSpecOf,
@@ -93,7 +98,7 @@ export function createCliServices(parts: ServiceParts): Service[] {
       yamlSpecOf,
       readableChanges,
       log: silentLogger,
-      fleet: shareFleet(parts),
+      fleet,
       announcements: new Announcements(),
       doctor: {
         config: parseConfig(CONFIG),

@@ -1,22 +1,27 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
-import { openState } from "../../../lib/cosi/state/core.ts";
-import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
-import { createResource, draftOf, newMetadata } from "../../../lib/cosi/typed.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
-import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import { LABEL_CLUSTER_MACHINE } from "../../../resources/labels.ts";
-import { MachineStatus } from "../../../resources/machine/machine.ts";
-import { readHostNames, resolveDrafts, resolveMachines } from "./name.ts";
+import { createResource, draftOf, newMetadata } from "../../lib/cosi/typed.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { LABEL_CLUSTER_MACHINE } from "../../resources/labels.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
+import { startAuthTestServer } from "../../server/api/testing_auth_server.ts";
+import { createNameService } from "../../server/view/names/service.ts";
+import { readHostNames, resolveDrafts, resolveMachines } from "../../cli/ctl/machine/name.ts";
 
 const uuid = (digit: number): string => `${digit}0000000-0000-4000-a000-00000000000a`;
 
 Deno.test("host names stand for machines only if they are unique and safe", async () => {
-  await using cleanup = new AsyncDisposableStack();
-  const state = cleanup.adopt(await openState({ store: openMemoryStore() }), (it) => it.close());
+  await using server = startAuthTestServer({
+    mode: "loopback",
+    extend: (policy, parts) => ({ policy, services: [createNameService({ ...parts, policy })] }),
+  });
+  const { state } = server.connect();
   for (const [digit, hostname] of ["web", "twin", "Twin", "$(date)", uuid(0)].entries()) {
-    await createResource(state, MachineStatus, uuid(digit), { spec: { network: { hostname } } });
+    await createResource(server.state, MachineStatus, uuid(digit), {
+      spec: { network: { hostname } },
+    });
   }
   deepStrictEqual(await resolveMachines(state, [" WEB", uuid(1).toUpperCase()]), [
     uuid(0),

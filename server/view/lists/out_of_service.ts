@@ -3,7 +3,7 @@
 /** Finds the clusters that lack only machines that are out of service. @module */
 
 import type { Resource } from "../../../lib/cosi/resource.ts";
-import type { State } from "../../../lib/cosi/state/state.ts";
+import type { StateReader } from "../../../lib/cosi/remote/allowed_reads.ts";
 import { findResources, selectionOf } from "../../../lib/cosi/typed.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import type { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
@@ -12,7 +12,7 @@ import { lacksOnlyPlannedAbsences } from "../../../resources/cluster/member_stat
 
 /** The names of the serving clusters whose machines are all healthy or out of service, but not all healthy. */
 export async function findOnlyOutOfService(
-  state: State,
+  state: StateReader,
   statuses: readonly Resource<typeof ClusterStatus>[],
 ): Promise<string[]> {
   const candidates = statuses.filter(({ spec }) => !spec.ready && spec.kubernetesAPIReady);

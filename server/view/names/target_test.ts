@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { rejects } from "node:assert/strict";
-import type { State } from "../../../lib/cosi/state/state.ts";
 import { draftOf, newMetadata } from "../../../lib/cosi/typed.ts";
 import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import { TestState } from "../../../resources/templates/testing.ts";
@@ -11,10 +10,9 @@ Deno.test("the old Node of a renamed machine is told from an unknown name", asyn
   const stored = new TestState();
   const spec = { nodes: [{ nodename: "old" }] };
   stored.put(draftOf(KubernetesStatus, newMetadata(KubernetesStatus, "c"), { spec }));
-  const state = stored as unknown as State;
   await rejects(
-    findTarget(state, "old", undefined),
+    findTarget(stored, "old"),
     /Node "old" of cluster "c" has the name of no/,
   );
-  await rejects(findTarget(state, "other", undefined), /Cannot find a cluster or machine/);
+  await rejects(findTarget(stored, "other"), /Cannot find a cluster or machine/);
 });
