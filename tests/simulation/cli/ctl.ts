@@ -7,6 +7,7 @@ import { ctlCommand } from "../../../cli/ctl/command.ts";
 import { type Clock, systemClock } from "../../../lib/base/clock.ts";
 import { formatError } from "../../../lib/base/errors.ts";
 import { nextTick } from "../../../lib/base/tick.ts";
+import type { Channel } from "../../../lib/rpc/client.ts";
 import type { Service } from "../../../lib/rpc/grpc/service.ts";
 import { openLocalChannel } from "./local_channel.ts";
 
@@ -16,6 +17,8 @@ export interface CtlTarget {
   readonly clock: Clock;
   /** Lets one step of time pass. */
   step(): Promise<void>;
+  /** Wraps each connection. */
+  readonly meter?: (channel: Channel) => Channel;
 }
 
 /** The end of a command. The user interrupts one that waits for too long. */
@@ -33,7 +36,7 @@ export type Answer = "--yes" | "y" | "n" | "no terminal" | (() => Promise<string
 
 /** Runs the words after `batuta ctl`. */
 export async function runCtl(
-  { services, clock, step }: CtlTarget,
+  { services, clock, step, meter = (channel) => channel }: CtlTarget,
   args: readonly string[],
   timeoutMs: number,
   answer: Answer = "--yes",
@@ -41,7 +44,7 @@ export async function runCtl(
   await loadImplementations(args[0]);
   const interrupt = new AbortController();
   const ctl = withoutExit(ctlCommand(args[0]));
-  ctl.setOptionValue("openLocalChannel", () => openLocalChannel(services, interrupt.signal));
+  ctl.setOptionValue("openLocalChannel", () => meter(openLocalChannel(services, interrupt.signal)));
   let output = "";
   using _process = redirectProcess(clock, answer, (text) => output += text);
   let outcome: CtlResult["outcome"] | undefined;
