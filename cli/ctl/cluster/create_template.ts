@@ -4,7 +4,7 @@
 
 import { parseGoDuration, printDuration } from "../../../lib/lang/duration.ts";
 import { basename, extname } from "node:path";
-import { CodedError } from "../../../lib/base/errors.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import { findNearest } from "../../../lib/base/nearest.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
@@ -37,7 +37,12 @@ import { patchItemOf } from "../settings/scope.ts";
 import { type VipOptions, vipPatchesOf } from "../settings/vip.ts";
 import { readCount, readList, readSeconds, readSelector } from "../usage.ts";
 import { readEndpoint } from "./endpoint.ts";
-import { claimNamed, listFree, pickFree } from "../../../resources/templates/free_machines.ts";
+import {
+  claimNamed,
+  type Inventory,
+  listFree,
+  pickFree,
+} from "../../../resources/templates/free_machines.ts";
 import { chooseVersions, readInventory } from "./free_machines.ts";
 import { readClusterLabels } from "./label.ts";
 import { withSecretList } from "../../../resources/config/secret_list.ts";
@@ -250,15 +255,14 @@ async function withVip(
   ];
 }
 
-/** Chooses the machines and the versions, and returns the documents of the template. */
-export async function buildTemplate(
-  { state, channel }: Server,
-  name: string,
+/** Chooses the machines of each role, and the versions that suit them. */
+async function chooseMachines(
+  state: State,
+  inventory: Inventory,
+  named: readonly string[][],
   request: ClusterRequest,
-): Promise<TemplateDocument[]> {
-  const { roles, cniChoice: cni, labels, annotations, backupInterval: interval } = request;
-  const [inventory, taken] = [await readInventory({ state, channel }), new Set<string>()];
-  const named = await Promise.all(roles.map(({ names }) => resolveMachines(state, names)));
+) {
+  const [{ roles, annotations }, taken] = [request, new Set<string>()];
   claimNamed(inventory, named.flat(), taken);
   const candidates = new Set(inventory.machines.filter(({ metadata }) => taken.has(metadata.id)));
   for (const role of roles.filter(({ count }) => count > 0)) {
@@ -279,6 +283,31 @@ export async function buildTemplate(
       patches,
     };
   });
+  return { sets, talos, kubernetes, candidates };
+}
+
+/** Chooses the machines and the versions, and returns the documents of the template. */
+export async function buildTemplate(
+  server: Server,
+  name: string,
+  request: ClusterRequest,
+): Promise<TemplateDocument[]> {
+  const { state } = server;
+  const { roles, cniChoice: cni, labels, annotations, backupInterval: interval } = request;
+  const named = await Promise.all(roles.map(({ names }) => resolveMachines(state, names)));
+  const picks = roles.some(({ count }) => count > 0);
+  const inventory = await readInventory(server, { named: named.flat(), picks });
+  const { sets, talos, kubernetes, candidates } = await chooseMachines(
+    state,
+    inventory,
+    named,
+    request,
+  )
+    .catch(async (error) => {
+      if (!picks || codeOf(error) === undefined) throw error;
+      // A refusal also counts the machines of other clusters, and knows their labels.
+      return await chooseMachines(state, await readInventory(server), named, request);
+    });
   const extensions = await checkExtensions(state, talos, request.extensions);
   // With the IDs of `cluster set`, that command can change the settings later.
   const cluster = { [LABEL_CLUSTER]: name };

@@ -3,8 +3,10 @@
 /** Reads the free machines for `cluster create`, and chooses the versions that suit them. @module */
 
 import { compareNames } from "../../../lib/base/words.ts";
-import type { Resource } from "../../../lib/cosi/resource.ts";
-import { findResources } from "../../../lib/cosi/typed.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import type { Channel } from "../../../lib/rpc/client.ts";
+import { findResource, findResources, selectionOf } from "../../../lib/cosi/typed.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import type { Inventory } from "../../../resources/templates/free_machines.ts";
@@ -18,19 +20,45 @@ import { adviseOnTalosOffer } from "../../../resources/talos/talos_release.ts";
 
 type Status = Resource<typeof MachineStatus>;
 
-/** Reads the machines and the offered versions. */
-export async function readInventory({ state, channel }: Server): Promise<Inventory> {
-  const [machines, nodes, offers] = await Promise.all([
-    findResources(state, MachineStatus),
-    findResources(state, MachineSetNode),
-    findResources(state, OfferedTalosVersion),
-  ]);
+/** The machines that a command may choose: these, and with `picks` all that are in no cluster. */
+export interface Choice {
+  readonly named: readonly string[];
+  readonly picks: boolean;
+}
+
+async function readUnavailable(channel: Channel): Promise<Map<string, string>> {
   const unavailable = new Map<string, string>();
   for await (const update of ask(channel, { case: "fleet", value: {} })) {
     if (update.case !== "fleet") continue;
     const { ids, strings, unavailable: reasons } = update.value;
     ids.forEach((id, at) => unavailable.set(id, strings[reasons[at] ?? 0] ?? ""));
   }
+  return unavailable;
+}
+
+async function findEach<T extends ResourceType>(state: State, type: T, ids: readonly string[]) {
+  const found = await Promise.all(ids.map((id) => findResource(state, type, id)));
+  return found.filter((each) => each !== undefined);
+}
+
+async function readCandidates(state: State, { named, picks }: Choice): Promise<Status[]> {
+  const inNoCluster = { key: LABEL_CLUSTER, op: "exists", values: [], invert: true } as const;
+  const lists = await Promise.all([
+    findEach(state, MachineStatus, named),
+    picks ? findResources(state, MachineStatus, selectionOf({}, [inNoCluster])) : [],
+  ]);
+  const byId = new Map(lists.flat().map((each) => [each.metadata.id, each]));
+  return [...byId.keys()].sort().flatMap((id) => byId.get(id) ?? []);
+}
+
+/** Reads the offered versions, and the machines of a choice or else all. */
+export async function readInventory({ state, channel }: Server, only?: Choice): Promise<Inventory> {
+  const [machines, nodes, offers, unavailable] = await Promise.all([
+    only ? readCandidates(state, only) : findResources(state, MachineStatus),
+    only ? findEach(state, MachineSetNode, only.named) : findResources(state, MachineSetNode),
+    findResources(state, OfferedTalosVersion),
+    only?.picks === false ? new Map<string, string>() : readUnavailable(channel),
+  ]);
   const nameOf = ({ spec }: Status): string => spec.network?.hostname ?? "";
   return {
     machines: machines.sort((a, b) => compareNames(nameOf(a), nameOf(b))),

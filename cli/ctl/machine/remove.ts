@@ -33,7 +33,7 @@ export async function runMachineRemove(
         `Cannot remove machine "${id}": it has not joined this server, so there is no registration to remove`,
       );
     }
-    const names = await readHostNames(state);
+    const names = await readHostNames(state, [id]);
     await refuseMember(state, id, names.inText(id));
     const effects = ["Deletes the machine's registration and node token. Its disks are not wiped."];
     if (options.dryRun) {

@@ -3,7 +3,6 @@
 /** `batuta ctl cluster show`: the settings that `cluster set` changes, on one page. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { codeOf } from "../../../lib/base/errors.ts";
 import type { Metadata } from "../../../lib/cosi/resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { findResource } from "../../../lib/cosi/typed.ts";
@@ -40,13 +39,8 @@ import { readingOnce } from "../questions.ts";
 import { readBalancer } from "./cluster_policy.ts";
 import { controlPlanesOf } from "./cluster_set.ts";
 import { readLists } from "./extensions.ts";
-import { readPatches } from "./scope.ts";
+import { readPatches, unlessDenied } from "./scope.ts";
 import { vipOf } from "./vip.ts";
-
-/** A Reader may not see patches. */
-function unlessDenied(error: unknown): undefined {
-  if (codeOf(error) !== "permissionDenied") throw error;
-}
 
 function fieldsOf(
   settings: readonly Setting[],
@@ -72,6 +66,7 @@ async function describeBasics(state: State, id: string): Promise<Description> {
       findResource(state, RiskPolicy, RISK_POLICY_ID),
       readLists(state, id),
       listSets(state, id),
+      // A Reader may not see patches.
       readPatches(state, labels).catch(unlessDenied),
       findResource(state, ClusterIndependence, id),
     ]);

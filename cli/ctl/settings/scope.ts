@@ -79,19 +79,27 @@ export async function readPatches(state: State, labels: Pairs): Promise<Patch[]>
     .map((patch) => ({ metadata: patch.metadata, text: textOfPatch(patch) }));
 }
 
+/** Ignores the refusal of a read that not every role may make. */
+export function unlessDenied(error: unknown): undefined {
+  if (codeOf(error) !== "permissionDenied") throw error;
+}
+
 /** Reads the scope of a whole cluster. */
 export async function readClusterScope(state: State, cluster: string): Promise<Scope> {
   const labels = { [LABEL_CLUSTER]: cluster };
   const [nodes, machines, patches] = await Promise.all([
     findResources(state, MachineSetNode, selectionOf(labels)),
-    findResources(state, MachineStatus),
+    findResources(state, MachineStatus, selectionOf(labels)),
     readPatches(state, labels),
   ]);
-  const places = new Map(nodes.map(({ metadata }) => [metadata.id, metadata.labels]));
-  const members = machines.flatMap((machine) => {
-    const place = places.get(machine.metadata.id);
-    return place === undefined ? [] : [{ ...machine, place }];
-  });
+  const labelled = new Map(machines.map((machine) => [machine.metadata.id, machine]));
+  // The status of a new member gets the label a moment later.
+  const found = await Promise.all(nodes.map(async ({ metadata: { id, labels: place } }) => {
+    const machine = labelled.get(id) ??
+      await findResource(state, MachineStatus, id).catch(unlessDenied);
+    return machine === undefined ? [] : [{ ...machine, place }];
+  }));
+  const members = found.flat();
   return { labels, members, patches };
 }
 
@@ -104,17 +112,20 @@ export function withinSet(cluster: Scope, set: string): Scope {
 /** Reads the scope of a machine: within its cluster if it has one, so that an export has its patches. */
 export async function readMachineScope(state: State, word: string): Promise<[Scope, Member]> {
   const id = await resolveMachine(state, word);
-  const status = await findResource(state, MachineStatus, id);
+  const anywhere = { [LABEL_MACHINE]: id };
+  const [status, node, patches] = await Promise.all([
+    findResource(state, MachineStatus, id),
+    findResource(state, MachineSetNode, id),
+    readPatches(state, anywhere),
+  ]);
   if (status === undefined) {
     throw new CodedError(
       "notFound",
       `Cannot find machine "${word}": it has not joined this server`,
     );
   }
-  const place = (await findResource(state, MachineSetNode, id))?.metadata.labels ?? {};
+  const place = node?.metadata.labels ?? {};
   const [member, cluster] = [{ ...status, place }, place[LABEL_CLUSTER]];
-  const anywhere = { [LABEL_MACHINE]: id };
-  const patches = await readPatches(state, anywhere);
   if (cluster === undefined) return [{ labels: anywhere, members: [member], patches }, member];
   patches.push(...await readPatches(state, { [LABEL_CLUSTER]: cluster }));
   const labels = { [LABEL_CLUSTER]: cluster, [LABEL_CLUSTER_MACHINE]: id };
