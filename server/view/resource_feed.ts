@@ -77,7 +77,7 @@ export function resourceFeed(
         ({ type }) => type === "updated" || pacer.wake(),
       );
     }
-    const sendDifference = createSender(source, subscription);
+    const sendDifference = createSender(source, query, subscription);
     await pacer.run(subscription, async () => {
       const all = ref.id === "" ? await state.list(ref, selection) : [state.peek(ref) ?? []].flat();
       const visible = isVisible ? await inSlices(all, ({ metadata }) => isVisible(metadata)) : all;
@@ -88,6 +88,7 @@ export function resourceFeed(
 
 function createSender(
   source: ResourceSource,
+  query: ResourceQuery,
   { send }: Subscription,
 ): (present: readonly RawResource[], total: number) => Promise<void> {
   let sent: readonly RawResource[] = [];
@@ -104,7 +105,7 @@ function createSender(
         await send({ case: "resources", value: { resources, total } });
         [resources, bytes] = [[], 0];
       }
-      const wire = wireOf(source, resource);
+      const wire = wireOf(source, query, resource);
       resources.push(wire);
       bytes += wire.length;
       await longLoops.pause();
@@ -116,8 +117,12 @@ function createSender(
   };
 }
 
-function wireOf({ yamlSpecOf, decompressor }: ResourceSource, resource: RawResource): Uint8Array {
-  const text = yamlSpecOf(resource);
+function wireOf(
+  { yamlSpecOf, decompressor }: ResourceSource,
+  { omitsYaml }: ResourceQuery,
+  resource: RawResource,
+): Uint8Array {
+  const text = omitsYaml ? "" : yamlSpecOf(resource);
   if (text === undefined) return resource.wire;
   return new RawResource(resource.metadata, unpacked(resource, decompressor), text).wire;
 }

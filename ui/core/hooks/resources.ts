@@ -23,14 +23,21 @@ interface Query {
 function topicOf<R>(
   kind: Kind,
   query: Query,
-  form: string,
+  form: "typed" | "raw",
   read: (raw: Undecoded) => R,
 ): Topic<readonly R[]> {
   const { id = "", labels = "", limit = 0, namespace = kind.namespace } = query;
   const selector = typeof labels === "string"
     ? labels
     : Object.entries(labels).map(([key, value]) => value === "" ? key : `${key}=${value}`).join();
-  const value = { type: kind.type, namespace, id, labels: selector, limit };
+  const value = {
+    type: kind.type,
+    namespace,
+    id,
+    labels: selector,
+    limit,
+    omitsYaml: form === "typed",
+  };
   return {
     name: form + JSON.stringify(value),
     what: { case: "resources", value },
