@@ -16,9 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/names.proto.
  */
 export const file_batuta_names: GenFile = /*@__PURE__*/
-  fileDesc(
-    "ChJiYXR1dGEvbmFtZXMucHJvdG8SDmJhdHV0YS52aWV3LnYxIjsKE0ZpbmRNYWNoaW5lc1JlcXVlc3QSDQoFbmFtZXMYASADKAkSFQoNa2VlcHNfdW5rbm93bhgCIAEoCCIcCg1Gb3VuZE1hY2hpbmVzEgsKA2lkcxgBIAMoCSJlChRGaW5kUmVzb3VyY2VzUmVxdWVzdBIRCgR0eXBlGAEgASgJSACIAQESFgoJbmFtZXNwYWNlGAIgASgJSAGIAQESCwoDaWRzGAMgAygJQgcKBV90eXBlQgwKCl9uYW1lc3BhY2UivQEKDkZvdW5kUmVzb3VyY2VzEgwKBHR5cGUYASABKAkSFAoMZGlzcGxheV90eXBlGAIgASgJEhEKCW5hbWVzcGFjZRgDIAEoCRI8Cg1wcmludF9jb2x1bW5zGAQgAygLMiUuYmF0dXRhLnZpZXcudjEuRm91bmRSZXNvdXJjZXMuQ29sdW1uEgsKA2lkcxgFIAMoCRopCgZDb2x1bW4SDAoEbmFtZRgBIAEoCRIRCglqc29uX3BhdGgYAiABKAkiIwoUTGlzdEhvc3ROYW1lc1JlcXVlc3QSCwoDaWRzGAEgAygJIoMBCgxIb3N0TmFtZUxpc3QSNgoIbWFjaGluZXMYASADKAsyJC5iYXR1dGEudmlldy52MS5Ib3N0TmFtZUxpc3QuTWFjaGluZRo7CgdNYWNoaW5lEgoKAmlkGAEgASgJEhEKCWhvc3RfbmFtZRgCIAEoCRIRCglpc191bmlxdWUYAyABKAgyjQIKC05hbWVTZXJ2aWNlElIKDEZpbmRNYWNoaW5lcxIjLmJhdHV0YS52aWV3LnYxLkZpbmRNYWNoaW5lc1JlcXVlc3QaHS5iYXR1dGEudmlldy52MS5Gb3VuZE1hY2hpbmVzElUKDUZpbmRSZXNvdXJjZXMSJC5iYXR1dGEudmlldy52MS5GaW5kUmVzb3VyY2VzUmVxdWVzdBoeLmJhdHV0YS52aWV3LnYxLkZvdW5kUmVzb3VyY2VzElMKDUxpc3RIb3N0TmFtZXMSJC5iYXR1dGEudmlldy52MS5MaXN0SG9zdE5hbWVzUmVxdWVzdBocLmJhdHV0YS52aWV3LnYxLkhvc3ROYW1lTGlzdGIGcHJvdG8z",
-  );
+  fileDesc("ChJiYXR1dGEvbmFtZXMucHJvdG8SDmJhdHV0YS52aWV3LnYxIjsKE0ZpbmRNYWNoaW5lc1JlcXVlc3QSDQoFbmFtZXMYASADKAkSFQoNa2VlcHNfdW5rbm93bhgCIAEoCCIcCg1Gb3VuZE1hY2hpbmVzEgsKA2lkcxgBIAMoCSJlChRGaW5kUmVzb3VyY2VzUmVxdWVzdBIRCgR0eXBlGAEgASgJSACIAQESFgoJbmFtZXNwYWNlGAIgASgJSAGIAQESCwoDaWRzGAMgAygJQgcKBV90eXBlQgwKCl9uYW1lc3BhY2UivQEKDkZvdW5kUmVzb3VyY2VzEgwKBHR5cGUYASABKAkSFAoMZGlzcGxheV90eXBlGAIgASgJEhEKCW5hbWVzcGFjZRgDIAEoCRI8Cg1wcmludF9jb2x1bW5zGAQgAygLMiUuYmF0dXRhLnZpZXcudjEuRm91bmRSZXNvdXJjZXMuQ29sdW1uEgsKA2lkcxgFIAMoCRopCgZDb2x1bW4SDAoEbmFtZRgBIAEoCRIRCglqc29uX3BhdGgYAiABKAkiIwoUTGlzdEhvc3ROYW1lc1JlcXVlc3QSCwoDaWRzGAEgAygJIoMBCgxIb3N0TmFtZUxpc3QSNgoIbWFjaGluZXMYASADKAsyJC5iYXR1dGEudmlldy52MS5Ib3N0TmFtZUxpc3QuTWFjaGluZRo7CgdNYWNoaW5lEgoKAmlkGAEgASgJEhEKCWhvc3RfbmFtZRgCIAEoCRIRCglpc191bmlxdWUYAyABKAgyjQIKC05hbWVTZXJ2aWNlElIKDEZpbmRNYWNoaW5lcxIjLmJhdHV0YS52aWV3LnYxLkZpbmRNYWNoaW5lc1JlcXVlc3QaHS5iYXR1dGEudmlldy52MS5Gb3VuZE1hY2hpbmVzElUKDUZpbmRSZXNvdXJjZXMSJC5iYXR1dGEudmlldy52MS5GaW5kUmVzb3VyY2VzUmVxdWVzdBoeLmJhdHV0YS52aWV3LnYxLkZvdW5kUmVzb3VyY2VzElMKDUxpc3RIb3N0TmFtZXMSJC5iYXR1dGEudmlldy52MS5MaXN0SG9zdE5hbWVzUmVxdWVzdBocLmJhdHV0YS52aWV3LnYxLkhvc3ROYW1lTGlzdGIGcHJvdG8z");
 
 /**
  * @generated from message batuta.view.v1.FindMachinesRequest
@@ -245,7 +243,7 @@ export const NameService: GenService<{
     methodKind: "unary";
     input: typeof FindMachinesRequestSchema;
     output: typeof FoundMachinesSchema;
-  };
+  },
   /**
    * Resolves the name of a type, and host names among the IDs of its resources.
    *
@@ -255,7 +253,7 @@ export const NameService: GenService<{
     methodKind: "unary";
     input: typeof FindResourcesRequestSchema;
     output: typeof FoundResourcesSchema;
-  };
+  },
   /**
    * The host names of machines. A machine that the caller may not read is left out.
    *
@@ -265,6 +263,7 @@ export const NameService: GenService<{
     methodKind: "unary";
     input: typeof ListHostNamesRequestSchema;
     output: typeof HostNameListSchema;
-  };
+  },
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_names, 0);
+
