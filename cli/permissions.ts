@@ -29,6 +29,7 @@ const SERVE: readonly Permission[] = ["env", "net", "read", "sys", "write"];
  * the Keeper until it has bound `malloc_trim`, and by the agent, which runs arbitrary programs anyway.
  */
 const PERMISSIONS_BY_COMMAND: Readonly<Record<string, readonly Permission[]>> = {
+  apply: ["env", "net", "read", "sys"],
   check: ["env", "net", "read", "sys"],
   init: ["env", "read", "sys", "write"],
   serve: [...SERVE, "run", "ffi"],

@@ -27,6 +27,7 @@ function underHeading(heading: string, subcommands: Subcommands): Subcommands {
 export const SUBCOMMANDS: Subcommands = {
   ...underHeading("Clusters on Talos Linux", {
     check: async () => plain((await import("./check/command.ts")).checkCommand()),
+    apply: async () => plain((await import("./apply/command.ts")).applyCommand()),
     ctl: async (next) => plain((await import("./ctl/command.ts")).ctlCommand(next)),
     config: async () => plain((await import("./config/command.ts")).configCommand()),
     schema: async () => plain((await import("./schema.ts")).schemaCommand()),

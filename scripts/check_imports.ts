@@ -226,6 +226,23 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
       "server/view/preview/pod_budgets.ts",
     ],
   }],
+  // `apply` runs the server's own controllers and views without a server.
+  ["cli/apply/", {
+    any: [
+      ...CLI_RULE.any,
+      "lib/cosi/",
+      "talos/",
+      "balancer/",
+      "adapters/kubernetes/",
+      "controllers/",
+      "server/sessions/",
+      "server/start/engine_status.ts",
+      "server/start/kubernetes_access.ts",
+      "server/start/kubernetes_certificate.ts",
+      "server/start/teardown_port.ts",
+      "server/view/",
+    ],
+  }],
   // A detach must prove that the nodes answer without the server.
   ["cli/ctl/export/", { any: [...CLI_RULE.any, "talos/"] }],
   // `serve` loads its threads only after it has validated the configuration.

@@ -161,6 +161,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     "bundle/",
     "serve_default.ts",
   ], [
+    "apply/",
     "lab/",
     "keeper/",
     "serve.ts",

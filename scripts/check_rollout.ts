@@ -61,7 +61,8 @@ const IMPORTERS: Readonly<Record<string, readonly string[]>> = {
   "controllers/safety/evidence/flapping.ts": [`${ROLLOUT}observer/`],
 };
 
-const UNCHECKED = /^(?:tests|scripts)\/|\/testing\w*\.ts$|^controllers\/catalogue\.ts$/;
+const UNCHECKED =
+  /^(?:tests|scripts)\/|\/testing\w*\.ts$|^(?:controllers\/catalogue|cli\/apply\/controllers)\.ts$/;
 
 /** Finds the imports that bypass the observer, the scheduler or the interface. */
 export function findRolloutBypasses(edges: readonly Edge[]): Finding[] {

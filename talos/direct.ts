@@ -42,8 +42,15 @@ export function parseNodeAddress(text: string): HostPort {
   );
 }
 
-/** Creates the clients of a node. The first call connects, and the caller closes `channel`. */
-export function openNode({ address, via, credentials: { ca, crt, key } }: NodeRoute): TalosSession {
+/**
+ * Creates the clients of a node. The first call connects, and the caller closes `channel`.
+ *
+ * @param beforeDial Runs before each connection, and may refuse it.
+ */
+export function openNode(
+  { address, via, credentials: { ca, crt, key } }: NodeRoute,
+  beforeDial?: () => Promise<void>,
+): TalosSession {
   const { host, port } = parseNodeAddress(via ?? address);
   const name = isIP(host) === 0 ? { serverName: host } : { verifyAddress: host };
   const node = parseNodeAddress(address).host;
@@ -52,13 +59,11 @@ export function openNode({ address, via, credentials: { ca, crt, key } }: NodeRo
     scheme: "https",
     limits: TALOS_LIMITS,
     dialTimeoutMs: DIAL_TIMEOUT_MS,
-    dial: async (signal) =>
-      wrapTlsClient(await dialTcp({ hostname: host, port, signal }), {
-        ca,
-        cert: crt,
-        key,
-        ...name,
-      }),
+    dial: async (signal) => {
+      await beforeDial?.();
+      const stream = await dialTcp({ hostname: host, port, signal });
+      return await wrapTlsClient(stream, { ca, cert: crt, key, ...name });
+    },
     sign: via === undefined ? undefined : () => Metadata.from({ node }),
   });
   return new MachineClients(channel, () => true);

@@ -35,7 +35,8 @@ export function namesOfNodes(names: readonly string[], { nodes }: CheckReport): 
   return isAll ? `all ${names.length} nodes` : listedNames(names, MAX_NAMED_NODES);
 }
 
-export function formatCheckReport(report: CheckReport): string {
+/** The nodes, the findings and the diffs. */
+export function formatFindings(report: CheckReport): string {
   const { nodes, findings, diffs } = report;
   const where = (names: readonly string[]): string => oneLine(namesOfNodes(names, report));
   const sections = [...Map.groupBy(findings, ({ section }) => section)].map(([section, lines]) =>
@@ -52,14 +53,18 @@ export function formatCheckReport(report: CheckReport): string {
       }),
     ].join("\n")
   );
-  const count = (wanted: CheckStatus) => findings.filter(({ status }) => status === wanted).length;
   const rows = nodes.map(({ name, address, role, talos }) => [name, address, role, talos]);
   return [
     createTable(["node", "address", "role", "talos"], { bold: false }).render(rows).trimEnd(),
     ...sections,
     ...diffs.map(({ nodes: names, diff }) => `Diff of ${where(names)}\n${diff.trimEnd()}`),
-    `Serious: ${count("serious")}, warnings: ${count("warning")}, not checked: ${
-      count("notChecked")
-    }. Nothing was changed.\n`,
   ].join("\n\n");
+}
+
+export function formatCheckReport(report: CheckReport): string {
+  const count = (wanted: CheckStatus) =>
+    report.findings.filter(({ status }) => status === wanted).length;
+  return `${formatFindings(report)}\n\nSerious: ${count("serious")}, warnings: ${
+    count("warning")
+  }, not checked: ${count("notChecked")}. Nothing was changed.\n`;
 }

@@ -41,6 +41,7 @@ import { reportControlPlaneLoss } from "./sections/control_plane.ts";
 import { reportDrains } from "./sections/drains.ts";
 import { reportEtcd } from "./sections/etcd.ts";
 import { reportNodes } from "./sections/nodes.ts";
+import { reportUnfinishedApply } from "./sections/unfinished_apply.ts";
 import { type OutputOptions } from "../ctl/output/formats.ts";
 import { codeOf, formatError } from "../../lib/base/errors.ts";
 
@@ -83,7 +84,7 @@ export async function reportOnFiles(
 }
 
 /** Also calls the members of etcd that discovery and Kubernetes do not list. */
-async function readCluster(
+export async function readCluster(
   access: ClusterAccess,
   isAdmin: boolean,
   connections: DisposableStack,
@@ -126,7 +127,7 @@ export async function reportOnCluster(
 
   const change = proposal && await previewProposal(cluster, proposal);
   const sections: ReportParts["sections"] = [
-    ["nodes", await reportNodes(cluster)],
+    ["nodes", [...await reportNodes(cluster), ...await reportUnfinishedApply(cluster)]],
     ["boot", reportBoot(cluster)],
     ["controlPlane", await reportControlPlaneLoss(cluster)],
     ["etcd", reportEtcd(cluster)],

@@ -99,7 +99,8 @@ export function rolloutTaintReconciler(state: StateView, ports: RolloutTaintPort
   };
 }
 
-async function setTaint(
+/** Adds or removes the taint of one Node. */
+export async function setTaint(
   kubernetes: NodeMetadataCalls,
   target: KubernetesTarget,
   { name, isWanted }: { readonly name: string; readonly isWanted: boolean },

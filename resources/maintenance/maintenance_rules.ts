@@ -14,6 +14,7 @@ import { findCronProblem, isTimeZone } from "../../lib/lang/cron.ts";
 import { PROBE_KINDS } from "../../lib/lang/probe_kinds.ts";
 import { parseDuration } from "../../lib/lang/duration.ts";
 import type {
+  ClusterMaintenanceSpec,
   ClusterMaintenanceSpecSchema,
   MaintenancePause,
 } from "../../proto/gen/batuta/maintenance_pb.ts";
@@ -115,23 +116,27 @@ export function checkPauseWithoutExceptions(
   if (pause?.except.length) refuse(`${field}.except`, "is allowed only in the pause of a cluster");
 }
 
-const checkTimings: MaintenanceRule = ({ spec: { networkTrial, controlPlaneWatch } }, refuse) => {
+/** Checks the fields that say how a change is tested. */
+export function checkTestSettings(
+  { networkTrial, controlPlaneWatch, skippedProbes }: Pick<
+    ClusterMaintenanceSpec,
+    "networkTrial" | "controlPlaneWatch" | "skippedProbes"
+  >,
+  refuse: Refuse,
+): void {
   if (networkTrial !== "" && parseDuration(networkTrial) !== 0) {
     checkDuration("spec.networkTrial", networkTrial, ["5s", "30m"], refuse);
   }
   if (controlPlaneWatch !== "") {
     checkDuration("spec.controlPlaneWatch", controlPlaneWatch, ["0s", "10m"], refuse);
   }
-};
-
-const checkProbes: MaintenanceRule = ({ spec: { skippedProbes } }, refuse) => {
   const unknown = skippedProbes.find((name) => !PROBE_KINDS.some((kind) => kind === name));
   if (unknown === undefined) return;
   refuse(
     "spec.skippedProbes",
     `has ${JSON.stringify(unknown.slice(0, 40))}; the probes are ${PROBE_KINDS.join(", ")}`,
   );
-};
+}
 
 const checkRepair: MaintenanceRule = ({ spec: { repair } }, refuse) => {
   if (repair === undefined) return;
@@ -166,8 +171,7 @@ export const clusterMaintenanceRules = defineRules({
   form: [
     onWrite(checkWindows),
     onWrite(({ spec }, refuse) => checkPause("spec.pause", spec.pause, refuse)),
-    onWrite(checkTimings),
-    onWrite(checkProbes),
+    onWrite(({ spec }, refuse) => checkTestSettings(spec, refuse)),
     onWrite(checkRepair),
   ],
   meaning: [checkCluster, onWrite(checkExceptions), checkRestorePause],

@@ -93,6 +93,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     ClusterUnhealthyAfterUpgrade ClusterUpgradeFailed NoUpgradePath StagedUpgradeStopped
     TalosVersionNotOffered TargetStillUnreachable TooManyExposedServices UpgradeNotPossible
     FirewallBlocksServer AddressNotUnique AddressStillListed ExtensionConfigRemoved VolumeRemoved
+    ApplyUnfinished IdentityChanged ManagedByServer MixedVersions NodeUnverified TalosApiCutOff
     HostnameNotUnique NoMatchingAddress NodeIdentityChanged NodeMetadataConflict TaintEvictsPods
     TaintNotInEffect TalosBehaviorChanges PodRestartStalled UnknownConfigDocument TalosNewerThanServer
     FirewallBlocksCluster ImmutableSettingChanged UnusableConfigValue VolumeLockout InstallDiskHasData

@@ -66,6 +66,36 @@ export const CheckReason = defineReasons({
       NO_LOSS,
     ),
   ),
+  ApplyUnfinished: finding(
+    "A run of `batuta apply` is in progress, was interrupted, or has stopped.",
+    step(
+      'Unless it still runs, repeat "batuta apply", or undo it by applying the earlier files.',
+      NO_LOSS,
+    ),
+  ),
+  NodeUnverified: finding(
+    "A run of `batuta apply` has ended while it changed a node, which now fails the health gate.",
+    step("Repair the node, or apply the earlier files.", NO_LOSS),
+  ),
+  ManagedByServer: finding(
+    "The node joins a management server, which would undo the change or report it as drift.",
+    step("Make the change through that server, or detach the cluster from it first.", NO_LOSS),
+  ),
+  IdentityChanged: finding(
+    "A file changes a key, a token or the name of the cluster, or the role of its node.",
+    step(
+      'Render the files with this cluster\'s secrets. To rotate a CA, use "talosctl rotate-ca".',
+      NO_LOSS,
+    ),
+  ),
+  TalosApiCutOff: finding(
+    "With its file, the node would no longer answer the Talos API calls of this computer.",
+    step("Keep the node's address, and allow port 50000 from this computer.", NO_LOSS),
+  ),
+  MixedVersions: finding(
+    "`batuta apply` upgrades all nodes to one version, but the files name several, or some are missing.",
+    step("Render the files of all nodes with the same version.", NO_LOSS),
+  ),
   UpgradeFirst: finding(
     "Only the new Talos version accepts the configuration.",
     step("Upgrade Talos before you apply it.", NO_LOSS),

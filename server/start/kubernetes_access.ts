@@ -9,7 +9,6 @@
 
 import type { UpstreamCheck } from "../../balancer/upstreams.ts";
 import { systemClock } from "../../lib/base/clock.ts";
-import { Secret } from "../../lib/base/redact.ts";
 import { findKubernetesTarget } from "../../controllers/shared/kubernetes_target.ts";
 import type { ResourceType } from "../../lib/cosi/resource.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
@@ -26,19 +25,12 @@ import {
   type ManifestApi,
 } from "../../adapters/kubernetes/manifests/manifest_api.ts";
 import { NodeWatches } from "../../adapters/kubernetes/node_watches.ts";
-import type { IssueClientCertificate } from "../../adapters/kubernetes/target.ts";
-import { issueKubernetesAdminCertificate } from "../../talos/config/secrets/certificates.ts";
 import { peekResource } from "../../lib/cosi/typed.ts";
 import type { ControlPlanes } from "../proxy/kubernetes/control.ts";
 import type { Context } from "./context.ts";
 import { failingControlPlanes } from "./failing_control_planes.ts";
+import { issueClientCertificate } from "./kubernetes_certificate.ts";
 import { type SteadyControlPlanes, steadyControlPlanes } from "./steady_control_planes.ts";
-
-/** The name under which the server appears in the audit logs of clusters. */
-const COMMON_NAME = "batuta";
-
-/** Certificates are backdated by this much, in ms, for machines whose clock is behind. */
-const CLOCK_LEEWAY_MS = 5 * 60_000;
 
 /** The Kubernetes clients that controllers, load balancers and the proxy share. */
 export interface KubernetesAccess extends ControlPlanes, Pick<KubernetesCaller, "call" | "stream"> {
@@ -52,7 +44,7 @@ export interface KubernetesAccess extends ControlPlanes, Pick<KubernetesCaller, 
 
 /** Creates the Kubernetes clients, which connect through the tunnel. */
 export function openKubernetesAccess(
-  { cleanup }: Context,
+  { cleanup }: Pick<Context, "cleanup">,
   state: StateCore,
   net: KubernetesDialer,
 ): KubernetesAccess {
@@ -104,15 +96,3 @@ export function openKubernetesAccess(
     },
   };
 }
-
-const issueClientCertificate: IssueClientCertificate = async (
-  { crt, key },
-  { nowMs, lifetimeMs },
-) => {
-  const issued = await issueKubernetesAdminCertificate({ crt, key: key.reveal() }, {
-    commonName: COMMON_NAME,
-    nowMs: nowMs - CLOCK_LEEWAY_MS,
-    lifetimeMs: lifetimeMs + CLOCK_LEEWAY_MS,
-  });
-  return { crt: issued.crt, key: new Secret(issued.key) };
-};

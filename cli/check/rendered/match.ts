@@ -40,15 +40,16 @@ function namesOf(hostname: string): string[] {
   return name === "" ? [] : [name, name.replace(/\..*/, "")];
 }
 
-function keysOfNode({ live, file }: MatchedNode): string[] {
+function keysOfNode(node: MatchedNode): string[] {
+  const { live, file } = node;
   if (file) {
     return [...namesOf(hostnameOf(file)), ...uniqueValuesOf(file.documents), `file ${file.stem}`];
   }
-  if (!live) return [];
-  const { hostname, nodename, domainname, address, addresses } = live;
+  const { nodename, domainname, addresses } = node;
+  const hostname = live?.hostname ?? node.name;
   return [
     ...[hostname, nodename, domainname && `${hostname}.${domainname}`].flatMap(namesOf),
-    ...[address, ...addresses].map(addressValueOf),
+    ...[...live ? [live.address] : [], ...addresses].map(addressValueOf),
   ];
 }
 

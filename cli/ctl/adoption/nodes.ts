@@ -21,6 +21,8 @@ import type { MachineType } from "../../../talos/config/generate/input.ts";
 /** A node that answered. */
 export interface ReadNode extends RunningMachine, NodeFacts {
   readonly address: string;
+  /** The endpoint that forwards its calls. */
+  readonly via?: string | undefined;
   readonly session: TalosSession;
 }
 
@@ -70,7 +72,8 @@ async function readNode(
         const facts = await readNodeFacts(session, reading);
         if ((nodeId ?? facts.nodeId) === facts.nodeId) {
           const id = facts.uuid.toLowerCase();
-          return { ...facts, id, name: oneLine(facts.hostname) || address, address, session };
+          const name = oneLine(facts.hostname) || address;
+          return { ...facts, id, name, address, via, session };
         }
         reasons.push(`${address} is another node`);
       } catch (error) {
@@ -160,7 +163,9 @@ export async function findNodes(
 }
 
 /** Whether the next boot would use another configuration. Every apply call would discard one. */
-export function hasUnfinishedChange({ config, storedConfig }: NodeFacts): boolean {
+export function hasUnfinishedChange(
+  { config, storedConfig }: Pick<NodeFacts, "config" | "storedConfig">,
+): boolean {
   return config !== storedConfig &&
     encodeConfig(loadConfig(config)) !== encodeConfig(loadConfig(storedConfig));
 }

@@ -82,6 +82,7 @@ export function planClusterMachineConfig(
   isPreview = false,
 ): Plan<typeof ClusterMachineConfig> {
   const { secrets, version, balancer, joinConfig, genOptions, installDisk, patches } = facts;
+  if (source.render !== undefined) return planRendered(machine, facts, source.render);
   if (version === undefined) {
     return wait(ClusterReason.WaitingForDependency("the cluster's Talos version contract"));
   }
@@ -160,6 +161,26 @@ export function planClusterMachineConfig(
     return completed;
   };
   return planWrite(machine, { ...facts, secrets, version, patches, route }, disk, complete);
+}
+
+/** Takes a text that another tool has rendered, byte for byte. */
+function planRendered(
+  { metadata: { id, labels }, spec: { components } }: Resource<typeof ClusterMachine>,
+  facts: ConfigFacts,
+  render: NonNullable<InstallImageSource["render"]>,
+): Plan<typeof ClusterMachineConfig> {
+  const { patches } = facts;
+  if (patches === undefined) {
+    return wait(ClusterReason.WaitingForDependency("the machine's config patches"));
+  }
+  const text = render(id, patches.spec.patchIds, components);
+  const spec = {
+    components,
+    data: new TextEncoder().encode(text),
+    hostname: configFacts(parseDocuments(text)).hostname,
+    origin: { ...nextOrigin(facts, false), ...heldOriginOf(patches) },
+  };
+  return { kind: "write", labels, spec, ...heldWaitOf(patches) };
 }
 
 /** Patches may use fields of the upgraded Talos version; generated fields follow the contract. */

@@ -11,6 +11,7 @@ import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
 import type { Settings } from "../../../resources/cluster/settings.ts";
 import type { MachineConfigGenOption } from "../../../resources/config/machine_config.ts";
 import { type Contract, parseContract, since } from "../../../talos/config/contract.ts";
+import type { DesiredComponentVersions } from "../../../talos/config/kubernetes_components.ts";
 
 /** The ID of the default schematic, which has no extensions and no kernel arguments. */
 export const PLAIN_SCHEMATIC = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba";
@@ -44,6 +45,12 @@ export interface InstallImageSource {
   readonly factoryHost: string;
   /** The custom template for image names, if one is configured. */
   readonly template: InstallerTemplate | undefined;
+  /** Replaces the generator with texts that another tool has rendered. The server has none. */
+  readonly render?: (
+    machine: string,
+    patchIds: readonly string[],
+    components: DesiredComponentVersions | undefined,
+  ) => string;
 }
 
 /**

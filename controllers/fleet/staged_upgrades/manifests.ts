@@ -77,7 +77,7 @@ export function stagedManifestsController(ports: ManifestPorts, advance = advanc
 }
 
 /** Applies the manifests unless that is done, and checks their rollout. */
-async function advanceSync(sync: Sync, call: Call): Promise<Sync> {
+export async function advanceSync(sync: Sync, call: Call): Promise<Sync> {
   const { reader, manifests, kubernetesCalls: calls, signal } = call;
   const { target, wanted } = await readBootstrapManifests(sync.cluster, reader, calls, signal);
   const chosen = wanted.filter(({ name }) => call.all || /^kube-proxy(?:-|$)/.test(name));

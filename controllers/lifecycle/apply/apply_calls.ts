@@ -74,6 +74,8 @@ export async function apply(
   { target, config, previous, isConfirmation, isFirst }: ApplyAction,
   facts: ApplyFacts & { readonly readLock: () => Promise<Refusals<"lock">> },
   signal: AbortSignal,
+  /** The machine gets the text even if it differs only in its form or its comments. */
+  isExact = false,
 ): Promise<void | Partial<SpecOf<typeof ClusterMachineConfigStatus>>> {
   // The server may have stopped before it received the reply to an earlier call.
   const present = target.credentials !== undefined && isConfirmation !== true
@@ -87,7 +89,9 @@ export async function apply(
   if (found && found.drift) return { clusterMachineConfigVersion: "", ...previous, ...found };
   const willReboot = facts.current?.spec.preRebootBootId === facts.boot;
   try {
-    if (present === undefined || !isSameConfig(present, wanted) || isHeaderStale(present, wanted)) {
+    const isPresent = present !== undefined && !isHeaderStale(present, wanted) &&
+      (isExact ? present === wanted : isSameConfig(present, wanted));
+    if (!isPresent) {
       // Up to Talos 1.13, this call installs Talos or reboots the machine.
       const mayReboot = isFirst
         ? clear(target, { operation: "install" }, await facts.readLock())

@@ -195,6 +195,7 @@ const CONCURRENCY = 256;
 /** Creates the controller. Its finalizer keeps a ClusterMachine until the machine is reset. */
 export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): Controller {
   const checkImage = createInstallCheck(ports);
+  const isRendered = ports.installImages?.render !== undefined;
   const gatherMembership = async (
     machine: Resource<typeof ClusterMachine>,
     reader: ReaderOf<typeof INPUTS>,
@@ -265,7 +266,7 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
           if (facts.stage === Stage.MACHINE_STAGE_MAINTENANCE && facts.config?.spec.installDisk) {
             await facts.checkDisk(action.target, facts.config.spec.installDisk, signal);
           }
-          return await apply(ports.talos, action, facts, signal);
+          return await apply(ports.talos, action, facts, signal, isRendered);
         default:
           return await leaveCluster(
             ports,
