@@ -190,12 +190,12 @@ function reasonOf(status: Status, finding: string, isOverdue: boolean, facts: Re
   }
   const sinceMs = instantMs(failure.since);
   const change = describeLastChange(status, sinceMs);
-  const detail = failure.isUncertain
-    ? `${failure.detail}; other machines have changed too, so nothing is rolled back`
-    : failure.detail;
+  const note = failure.isUncertain
+    ? "; other machines have changed too, so nothing is rolled back"
+    : "";
   return failure.evidence === Evidence.TIMEOUT || failure.evidence === Evidence.OUTCOME
-    ? { ...HealthGateFailed(change, finding), sinceMs }
-    : { ...HealthGateFailed(change, detail, failure.summary), sinceMs };
+    ? { ...HealthGateFailed(change, finding + note), sinceMs }
+    : { ...HealthGateFailed(change, failure.detail + note, failure.summary), sinceMs };
 }
 
 /** How the rollout treats a machine that has not passed. */

@@ -181,6 +181,7 @@ function judgeFaults(
     fault: keyOfFault(finding),
     isIntermittent: lasting === undefined,
     isOfCluster: finding.check === "health-checks",
+    ...finding.isUncertain && { isUncertain: true },
   };
 }
 

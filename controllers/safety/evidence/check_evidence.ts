@@ -25,7 +25,7 @@ import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
 import { type AnsweredCheck, baselineOfChecks, changeMsOf, judgeChecks } from "./check_outcomes.ts";
 import { type HealthCheck, keyOfCheck, listHealthChecks } from "./check_syntax.ts";
 import type { Evidence, Observation } from "./checks.ts";
-import { hashOtherMachines, hasOtherChange, OTHER_CHANGE_SOURCES } from "./other_changes.ts";
+import { hashOtherMachines, hasOtherChange, isSlotAwaited, OTHER_CHANGE_SOURCES } from "./other_changes.ts";
 import { askCheck, type CheckPorts } from "./shared_checks.ts";
 import { CLUSTER_CHECK_INPUTS, findClusterChecks } from "./cluster_checks.ts";
 
@@ -119,11 +119,12 @@ export async function withHealthChecks<T extends Observed>(
     ...after,
     ...later?.grants.length ? { disruptions: later } : {},
   });
-  // An uncertain failure counts only after the gate, where it stops the rollout and undoes nothing.
-  // The cause may be another machine, which needs this slot for its fix.
-  const isDeferred = holdsSlot && findings.length > 0 &&
+  const isUncertain = holdsSlot && findings.length > 0 &&
     await hasOtherChange(after, before, reader);
-  const counted = isDeferred ? [] : findings;
+  // The cause may be a machine that needs this slot for its fix. The failure then counts after the
+  // gate, where it stops the rollout too.
+  const isDeferred = isUncertain && await isSlotAwaited(after, labels, reader);
+  const counted = isDeferred ? [] : findings.map((each) => ({ ...each, isUncertain }));
   return {
     ...observed,
     observation: { ...observation, ...rest, findings: [...observation.findings, ...counted] },

@@ -73,6 +73,8 @@ export interface Finding {
   readonly hasReadyReplicas?: boolean;
   /** A call failed, or an outage elsewhere explains the finding. The machine may well be healthy. */
   readonly isInconclusive?: boolean;
+  /** A health check fails, and something else has changed since its baseline. */
+  readonly isUncertain?: boolean;
   /** The server has no session with the machine. */
   readonly isUnreachable?: boolean;
   /** The alarm `CORRUPT` names the machine's own etcd member. */

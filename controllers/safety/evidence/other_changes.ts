@@ -11,13 +11,13 @@
 
 import { createHash } from "node:crypto";
 import { lookup, type ReaderOf } from "../../../lib/cosi/inputs.ts";
-import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
+import { instantMs, type Metadata, type Resource } from "../../../lib/cosi/resource.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { HealthCheckBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
-import { MachineRollout_Phase as Phase } from "../../../proto/gen/batuta/rollout_record_pb.ts";
+import { type MachineRollout, MachineRollout_Phase as Phase } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { memberStateOf } from "../../../resources/cluster/member_state.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import {
   ClusterDisruptions,
@@ -91,4 +91,23 @@ export async function hasOtherChange(
     }
   }
   return !others.isSubsetOf(own);
+}
+
+/** Whether another machine of the set waits for the same change, or fails and waits for any. */
+export async function isSlotAwaited(
+  changed: ChangedMachine,
+  labels: Metadata["labels"],
+  reader: Reader,
+): Promise<boolean> {
+  const recordsOf = async (id: string): Promise<MachineRollout[]> =>
+    ((await reader.find(MachineRolloutStatus, id))?.spec.rollouts ?? [])
+      .filter(({ isSuperseded, isSkipped, isHeld }) => !isSuperseded && !isSkipped && !isHeld);
+  const own = new Set((await recordsOf(changed.machine)).map(({ change }) => keyOfChange(change)));
+  for (const member of await listOthers(changed, reader)) {
+    if (member.metadata.labels[LABEL_MACHINE_SET] !== labels[LABEL_MACHINE_SET]) continue;
+    const queued = (await recordsOf(member.metadata.id))
+      .filter(({ phase }) => phase === Phase.QUEUED || phase === Phase.ROLLING_BACK);
+    if (queued.some(({ change }) => isFailing(member) || own.has(keyOfChange(change)))) return true;
+  }
+  return false;
 }

@@ -162,3 +162,26 @@ Deno.test("a health check that broken machines fail does not keep the undo from 
     10 * MINUTE_MS,
   );
 });
+
+Deno.test("the command fails if an uncertain failure follows the patch of the last machine", async () => {
+  await using fixture = await startFixture(SMALL);
+  const { site, world } = fixture;
+  const node = world.nodes.get(fixture.machine("worker-2").id);
+  await addShopCheck(fixture, () => {
+    // The drain of the other machine goes on as soon as the patch has arrived.
+    if (node && site.workers.some(hasPatch)) node.isProtected = false;
+    return node?.pods.has("application") === false;
+  });
+  fixture.blockDrain("worker-2");
+  await fixture.ctl("machine drain worker-2 --no-wait");
+  await fixture.wait(3);
+  await fixture.refused(
+    "patch create tuning --cluster one --machine worker-1 --file FILE --wait",
+    SYSCTL,
+  );
+  await expectSuspected(fixture);
+  await fixture.ctl("machine uncordon worker-2 --no-wait");
+  await fixture.wait(3);
+  await fixture.ctl("rollout status one --wait");
+  await expectNoRollback(fixture, 1);
+});
