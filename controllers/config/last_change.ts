@@ -20,7 +20,7 @@ import type {
   ClusterMachineConfigStatus,
 } from "../../resources/config/machine_config.ts";
 import { diffTexts } from "../../talos/config/diff.ts";
-import type { Impact } from "../../talos/config/effects/effect.ts";
+import { type Impact, IMPACTS } from "../../talos/config/effects/effect.ts";
 
 const MAX_LENGTH = 64 << 10;
 /** The maximum number of changed keys in a message. */
@@ -29,6 +29,7 @@ const MAX_KEYS = 6;
 const STORED_IMPACTS: Readonly<Record<Impact, StoredImpact>> = {
   any: StoredImpact.ANY,
   kubelet: StoredImpact.KUBELET,
+  talosApi: StoredImpact.TALOS_API,
   none: StoredImpact.NONE,
 };
 
@@ -58,8 +59,8 @@ export function changeOf(
 /** The impact of the change that produced the applied configuration. */
 export function lastImpactOf({ spec }: Resource<typeof ClusterMachineConfigStatus>): Impact {
   if (spec.lastChange?.sha256 !== spec.clusterMachineConfigSha256) return "any";
-  if (spec.lastChange.impact === StoredImpact.NONE) return "none";
-  return spec.lastChange.impact === StoredImpact.KUBELET ? "kubelet" : "any";
+  const stored = spec.lastChange.impact;
+  return IMPACTS.find((impact) => STORED_IMPACTS[impact] === stored) ?? "any";
 }
 
 /** The change that produced the applied configuration. A rejected change is not returned. */

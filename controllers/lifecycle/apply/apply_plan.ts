@@ -26,6 +26,7 @@ import {
 } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
@@ -142,7 +143,7 @@ function planWithSlot(
     ? findApplyBlocker(machine, facts) ?? findNextChangeBlocker(machine, facts)
     : facts.slotState.clusterLock;
   if (blocker !== undefined) return pause(machine, facts, blocker, isRunning);
-  if (isRunning && applying !== sha256 && needsNewCanary(facts)) {
+  if (isRunning && applying !== sha256 && needsNewCanary(machine, facts)) {
     return pause(machine, facts, RolloutReason.WaitingForRolloutSlot());
   }
   if (baselineWait !== undefined) return wait(baselineWait);
@@ -185,12 +186,13 @@ export function isSlotOutdated(
 /**
  * Many workers may hold an outdated slot, so they return it instead of taking the new configuration.
  * The exceptions are the only slot holder, a machine that may need the change as its fix, and the
- * revert of a wave.
+ * revert of a wave. Of the control planes in a wave, only the first can take it as a fix.
  */
-function needsNewCanary(facts: ApplyFacts): boolean {
-  const { slotState: { slot, others }, verdict, nowMs } = facts;
-  return isSlotOutdated(facts) && others.length > 0 && !verdict?.isOverdue &&
-    nowMs - instantMs(slot?.since) < LOST_MS &&
+function needsNewCanary({ metadata }: Resource<typeof ClusterMachine>, facts: ApplyFacts): boolean {
+  const { slotState: { slot, others, isOldest }, verdict, nowMs } = facts;
+  const isLate = verdict?.isOverdue || nowMs - instantMs(slot?.since) >= LOST_MS;
+  const mayTakeFix = isLate && (isOldest || !(LABEL_CONTROL_PLANE_ROLE in metadata.labels));
+  return isSlotOutdated(facts) && others.length > 0 && !mayTakeFix &&
     !(slot?.wave && revertsWave(findWaveChange(facts.config, facts.current), slot));
 }
 

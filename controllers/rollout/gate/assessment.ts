@@ -91,7 +91,8 @@ function extendSeries(
   const { progress: before = {}, firstObservedMs = nowMs } = isContinuous ? last : {};
   const impact = observedImpactOf(isContinuous ? last : undefined, question, observed);
   const stabilizationMs = periodMsOf(maintenance, evidence.isControlPlane, impact);
-  const { progress, verdict } = advance(before, observation, { tolerated, stabilizationMs }, nowMs);
+  const criteria = { tolerated, stabilizationMs, impact };
+  const { progress, verdict } = advance(before, observation, criteria, nowMs);
   const isOverdue = !verdict.isPassed && nowMs - firstObservedMs >= OVERDUE_MS;
   const restMs = remainingMs(progress, stabilizationMs, nowMs);
   const overlapMs = overlapsProbes ? probeOverlapMsOf(stabilizationMs, impact) : 0;

@@ -13,6 +13,7 @@ import {
   regressions,
   servesApi,
 } from "../../safety/evidence/checks.ts";
+import type { Impact } from "../../../talos/config/effects/effect.ts";
 import { advance, type Progress } from "./stabilization.ts";
 
 const VERSIONS = { "talos.dev/config-version": "2" };
@@ -59,11 +60,15 @@ function evidence({ components, node = {}, ...others }: Changes, atMs = 0): Evid
 }
 
 /** The second in which the machine passes, or the last reason if it does not within ten minutes. */
-function outcome(at: (second: number) => Changes, tolerated: string[] = []): number | string {
+function outcome(
+  at: (second: number) => Changes,
+  tolerated: string[] = [],
+  impact: Impact = "any",
+): number | string {
   let state = { progress: {} as Progress, verdict: { isPassed: false, reason: "" } };
   for (let second = 0; second < 600; second++) {
     const observation = evaluate(evidence(at(second), second * 1000));
-    const criteria = { tolerated, stabilizationMs: 25_000 };
+    const criteria = { tolerated, stabilizationMs: 25_000, impact };
     state = advance(state.progress, observation, criteria, second * 1000);
     if (state.verdict.isPassed) return second;
   }
@@ -80,8 +85,26 @@ function mirror(changes: Partial<typeof MIRROR>): Changes {
 
 const NO_KUBELET: Changes = { components: { kubelet: undefined } };
 
-Deno.test("a change that restarts nothing passes after the stabilization period", () => {
+Deno.test("a healthy machine passes after the stabilization period", () => {
   strictEqual(outcome(() => ({})), 25);
+});
+
+Deno.test("only a change without any impact needs no renewal of the Lease", () => {
+  const frozen = (): Changes => ({ node: { renewTime: "frozen" } });
+  strictEqual(outcome(frozen, [], "none"), 25);
+  for (const impact of ["talosApi", "kubelet", "any"] as const) {
+    match(String(outcome(frozen, [], impact)), /has not renewed its node lease/);
+  }
+});
+
+Deno.test("after a kubelet's restart, the period runs until Talos polls a ready static pod", () => {
+  const polledAt = (pollS: number, others: Changes = {}) => (second: number): Changes =>
+    second < pollS ? { ...pod({ status: undefined }), ...others } : {};
+  strictEqual(outcome(polledAt(9), [], "kubelet"), 25);
+  strictEqual(outcome(polledAt(40), [], "kubelet"), 40);
+  strictEqual(outcome(polledAt(9, mirror({ isReady: false })), [], "kubelet"), 34);
+  strictEqual(outcome(polledAt(9), [], "any"), 34);
+  match(String(outcome(polledAt(Infinity), [], "kubelet")), /has no status from the kubelet/);
 });
 
 Deno.test("no amount of time replaces missing evidence", () => {

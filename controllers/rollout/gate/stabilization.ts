@@ -15,6 +15,7 @@ import {
   type Observation,
   regressions,
 } from "../../safety/evidence/checks.ts";
+import type { Impact } from "../../../talos/config/effects/effect.ts";
 
 /** Whether a machine has passed the health gate. */
 export interface Verdict {
@@ -58,6 +59,8 @@ export interface Criteria {
   /** The checks that failed before the change. */
   readonly tolerated: readonly string[];
   readonly stabilizationMs: number;
+  /** The default is `any`. */
+  readonly impact?: Impact;
 }
 
 /** A check that failed before a change is awaited for this long. @limit Rollouts */
@@ -86,20 +89,24 @@ export function remainingMs({ healthy }: Progress, stabilizationMs: number, nowM
 export function advance(
   before: Progress,
   observation: Observation,
-  { tolerated, stabilizationMs }: Criteria,
+  { tolerated, stabilizationMs, impact }: Criteria,
   nowMs: number,
 ): { readonly progress: Progress; readonly verdict: Verdict } {
   const { findings, heartbeat } = observation;
   // In a cluster without a CNI no Node gets ready, so there is no recovery to wait for.
   const permanent = tolerated.filter((check) => check === "node");
-  const healthy = extend(before.healthy, observation, permanent, nowMs);
+  // After a kubelet's restart, the period runs until Talos polls the static pods, which it must do.
+  const isPollAwaited = impact === "kubelet" && findings.some(({ isUnpolled }) => isUnpolled);
+  const known = isPollAwaited ? findings.filter(({ isUnpolled }) => !isUnpolled) : findings;
+  const healthy = extend(before.healthy, { ...observation, findings: known }, permanent, nowMs);
   const noWorse = extend(before.noWorse, observation, tolerated, nowMs);
   const periodMs = Math.max(stabilizationMs, MIN_STABILIZATION_MS);
   const lasts = (streak: Streak | undefined, ms: number): boolean =>
     streak !== undefined && nowMs - streak.sinceMs >= ms;
+  // A renewal proves nothing about a change that leaves the kubelet and its way to the API alone.
   const beats = (streak: Streak | undefined): boolean =>
-    heartbeat === undefined || heartbeat !== streak?.heartbeat;
-  const isPassed = lasts(healthy, periodMs) && beats(healthy) ||
+    impact === "none" || heartbeat === undefined || heartbeat !== streak?.heartbeat;
+  const isPassed = lasts(healthy, periodMs) && beats(healthy) && !isPollAwaited ||
     tolerated.length > 0 && lasts(noWorse, Math.max(periodMs, RECOVERY_MS)) &&
       (beats(noWorse) || tolerated.includes("node-lease"));
   const reason = describeFindings(regressions(findings, tolerated)) ||

@@ -164,7 +164,10 @@ function assignSlots(facts: SlotFacts): SlotPlan {
     reason: "",
     lastNumber: lastNumber + BigInt(assigned.length),
   });
-  if (etcd === undefined) return next.length < queue.length ? { ...plan, retryAfterMs: 0 } : plan;
+  // The slots of a wave take no etcd member and no API server down.
+  if (etcd === undefined || (first.marks?.wave?.size ?? 1) > 1) {
+    return next.length < queue.length ? { ...plan, retryAfterMs: 0 } : plan;
+  }
   const dependents = apiDependents(first.id, facts);
   // An API server that has only just failed may be restarting.
   const restarting = dependents.find((id) => facts.unsettled?.includes(id));

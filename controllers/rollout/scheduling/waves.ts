@@ -3,7 +3,7 @@
 /**
  * Selects the workers that get a change at once, if it needs no reboot: one first, and then waves
  * that double, or grow tenfold if the change has no impact. A wave starts when the one before it has
- * ended, so a failure stops the rollout at its wave.
+ * ended, so a failure stops the rollout at its wave. Control planes get only the latter in waves.
  *
  * Only machines that were healthy, and run the same change, count as passed. Another change starts
  * with one machine again, and the slots of a wave are valid for one version of the configuration.
@@ -61,7 +61,12 @@ interface WaveFacts {
 const WAVE_SHARE = 0.1;
 
 /** How many times larger than the one before it a wave is. */
-const WAVE_GROWTH: Readonly<Record<Impact, number>> = { none: 10, kubelet: 2, any: 2 };
+const WAVE_GROWTH: Readonly<Record<Impact, number>> = {
+  none: 10,
+  talosApi: 10,
+  kubelet: 2,
+  any: 2,
+};
 
 /** A worker that holds its slot for longer may be failing, in ms. It is twice its stabilization period. */
 const LATE_MS = 20_000;

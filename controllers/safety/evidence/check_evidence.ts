@@ -25,7 +25,12 @@ import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
 import { type AnsweredCheck, baselineOfChecks, changeMsOf, judgeChecks } from "./check_outcomes.ts";
 import { type HealthCheck, keyOfCheck, listHealthChecks } from "./check_syntax.ts";
 import type { Evidence, Observation } from "./checks.ts";
-import { hashOtherMachines, hasOtherChange, isSlotAwaited, OTHER_CHANGE_SOURCES } from "./other_changes.ts";
+import {
+  hashOtherMachines,
+  hasOtherChange,
+  isSlotAwaited,
+  OTHER_CHANGE_SOURCES,
+} from "./other_changes.ts";
 import { askCheck, type CheckPorts } from "./shared_checks.ts";
 import { CLUSTER_CHECK_INPUTS, findClusterChecks } from "./cluster_checks.ts";
 

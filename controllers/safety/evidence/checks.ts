@@ -67,6 +67,8 @@ export interface Finding {
   readonly message: string;
   /** In an outcome check: the pod, condition, controller or setting that is at fault. */
   readonly item?: string;
+  /** The mirror pod is ready, but Talos has not read the static pod's status from the kubelet yet. */
+  readonly isUnpolled?: boolean;
   /** A slow start looks the same. */
   readonly isStarting?: boolean;
   /** Only the readiness probe of a pod fails, while its other replicas serve. */
@@ -159,11 +161,13 @@ export function evaluate(evidence: Evidence): Observation {
     return [name, JSON.stringify([Object.entries(versions).sort(), instance])];
   });
   const unknown = inconclusiveChecks(components, evidence);
+  const unpolled = unpolledChecks(components, known);
   return {
     findings: TOLERABLE_CHECKS.flatMap((check) => {
       const message = failures[check]?.slice(0, MAX_MESSAGE_LENGTH);
       if (message === undefined) return [];
       if (check === "etcd" && isCorrupt(evidence.etcd)) return { check, message, isCorrupt: true };
+      if (unpolled.includes(check)) return { check, message, isUnpolled: true };
       return { check, message, ...unknown.includes(check) && { isInconclusive: true } };
     }),
     instances: {
@@ -219,6 +223,20 @@ function inconclusiveChecks(
     checks.push("kube-apiserver-readyz");
   }
   return checks;
+}
+
+/** The static pods that lack nothing but their status in Talos, and its condition if all others run. */
+function unpolledChecks(
+  { staticPods, podFiles }: MachineComponents,
+  node: NodeEvidence | undefined,
+): Check[] {
+  if (node === undefined) return [];
+  const runs = (pod: StaticPod): boolean =>
+    pod.status?.isReady !== false && !renderFailure(pod, podFiles?.rendered) &&
+    !mirrorFailure(pod, node);
+  const names = staticPods.filter((pod) => !pod.status && runs(pod)).map(({ name }) => name);
+  const checks = POD_CHECKS.filter((name) => names.includes(name));
+  return checks.length > 0 && staticPods.every(runs) ? [...checks, "static-pods"] : checks;
 }
 
 function talosFailures(
@@ -315,17 +333,31 @@ function podFailure(
   node: Evidence["node"],
   files: string | undefined,
 ): string | undefined {
-  const { name, image, versions, isRendered, status } = pod;
-  const { "talos.dev/config-file-version": ownFiles = files } = versions;
-  if (!isRendered || files !== undefined && ownFiles !== files) {
-    return "has no static pod for its new configuration";
-  }
+  const { status } = pod;
+  const unrendered = renderFailure(pod, files);
+  if (unrendered !== undefined) return unrendered;
   // The mirror pod may be left from an earlier boot, and the status may be that of the previous pod.
   // Only both together prove that the current pod runs.
   if (status === undefined) return "has no status from the kubelet";
   if (!status.isReady) return `is not ready${status.reason === "" ? "" : ` (${status.reason})`}`;
   if (node === undefined) return undefined;
   if (typeof node === "string") return "cannot be verified without the machine's API server";
+  return mirrorFailure(pod, node);
+}
+
+function renderFailure(
+  { versions, isRendered }: StaticPod,
+  files: string | undefined,
+): string | undefined {
+  const { "talos.dev/config-file-version": ownFiles = files } = versions;
+  const isCurrent = isRendered && (files === undefined || ownFiles === files);
+  return isCurrent ? undefined : "has no static pod for its new configuration";
+}
+
+function mirrorFailure(
+  { name, image, versions }: StaticPod,
+  node: NodeEvidence,
+): string | undefined {
   const mirror = node.pods[name];
   const isCurrent = mirror?.image === image &&
     Object.entries(versions).every(([key, version]) => mirror.annotations[key] === version);

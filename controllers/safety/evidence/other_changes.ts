@@ -14,7 +14,10 @@ import { lookup, type ReaderOf } from "../../../lib/cosi/inputs.ts";
 import { instantMs, type Metadata, type Resource } from "../../../lib/cosi/resource.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { HealthCheckBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
-import { type MachineRollout, MachineRollout_Phase as Phase } from "../../../proto/gen/batuta/rollout_record_pb.ts";
+import {
+  type MachineRollout,
+  MachineRollout_Phase as Phase,
+} from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { memberStateOf } from "../../../resources/cluster/member_state.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";

@@ -16,8 +16,11 @@ export type Timing =
   /** An upgrade keeps the volume. */
   | "nextWipe";
 
-/** What a change may restart or disturb on a machine. */
-export type Impact = "none" | "kubelet" | "any";
+/** What a change may restart or disturb on a machine, from the least to the most. */
+export const IMPACTS = ["none", "talosApi", "kubelet", "any"] as const;
+
+/** One of {@linkcode IMPACTS}. */
+export type Impact = (typeof IMPACTS)[number];
 
 /** What a change of a field does, and what a rollout does about it. */
 export interface Effect {

@@ -17,7 +17,7 @@ import {
   isControlPlaneEntry,
   WORKER_ENDPOINT,
 } from "../generate/worker_endpoint.ts";
-import type { Effect, Impact } from "./effect.ts";
+import { type Effect, type Impact, IMPACTS } from "./effect.ts";
 import {
   CONTROL_PLANE_ENTRIES_EFFECT,
   EFFECT_OF_PATH,
@@ -224,8 +224,7 @@ export function listEtcdRestarts(
 /** The largest impact of some changes. A difference that shows in no setting may have any. */
 export function impactOf(changes: readonly Pick<SettingChange, "effect">[]): Impact {
   const impacts = new Set(changes.map(({ effect }) => effect.impact ?? "any"));
-  if (impacts.size === 0 || impacts.has("any")) return "any";
-  return impacts.has("kubelet") ? "kubelet" : "none";
+  return IMPACTS.findLast((impact) => impacts.has(impact)) ?? "any";
 }
 
 /** Whether a change could disconnect the machine. */

@@ -41,12 +41,14 @@ export const EFFECTS: readonly (readonly [Effect, string])[] = [
     { timing: "immediately", isInert: true, impact: "none" },
     `
 v1alpha1: version persist
-machine: certSANs logging
+machine: logging
 cluster: adminKubeconfig
 EventSinkConfig: endpoint
 KmsgLogConfig: name url extraTags
 KubeNodeConfig: labels annotations`,
   ],
+  // Talos issues a new certificate for its API.
+  [{ timing: "immediately", isInert: true, impact: "talosApi" }, "machine: certSANs"],
   [
     { timing: "immediately", isInert: true, impact: "none", isOffByDefault: true },
     "SecurityProfileConfig: ignoreCtrlAltDelete",
