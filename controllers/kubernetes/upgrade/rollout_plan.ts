@@ -12,6 +12,7 @@
  * @module
  */
 
+import { isPlannedCause } from "../../safety/evidence/why_down.ts";
 import { clone, create } from "@bufbuild/protobuf";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { listedNames } from "../../../lib/base/words.ts";
@@ -246,13 +247,14 @@ function prepare(
   preparation.pulls = preparation.pulls.filter(({ machine }) => present.has(machine));
   if (preparation.pulls.length === 0) return undefined;
   const activity = "pulling images";
-  if (!pulled?.lastProcessedError) {
-    return { activity, reason: pulled ? `${pulled.processedCount} of ${pulled.totalCount}` : "" };
-  }
+  if (pulled === undefined) return { activity, reason: "" };
   const { lastProcessedNode: node, lastProcessedImage: image, lastProcessedError: words } = pulled;
   const { name = node, downCause } = members.find(({ id }) => id === node) ?? {};
-  return (downCause === "ordered" || downCause === "outOfService") && !pulled.isImageMissing
-    ? { activity, reason: `waiting for ${name} to come back` }
+  if (isPlannedCause(downCause) && !pulled.isImageMissing) {
+    return { activity, reason: `waiting for ${name} to come back` };
+  }
+  return words === ""
+    ? { activity, reason: `${pulled.processedCount} of ${pulled.totalCount}` }
     : { activity, error: `${name} cannot pull ${image}: ${words}` };
 }
 

@@ -28,3 +28,8 @@ export function whyDown(
   }
   return status.outOfService === undefined ? "failed" : "outOfService";
 }
+
+/** Whether an operation or a user has taken the machine down. */
+export function isPlannedCause(cause: DownCause | undefined): boolean {
+  return cause === "ordered" || cause === "outOfService";
+}
