@@ -94,6 +94,7 @@ function start(checks: string | undefined) {
   };
   const judge = async (...request: Parameters<typeof observeAfter>): Promise<string> => {
     const { findings: [finding], awaited } = await observeAfter(...request);
+    if (finding?.isUncertain) return "uncertain";
     if (finding) return `${finding.isInconclusive ? "held" : "failed"}: ${finding.message}`;
     return awaited === undefined ? "passed" : `awaited: ${awaited}`;
   };
@@ -247,7 +248,7 @@ Deno.test("a cluster without checks makes no call and stores nothing", async () 
   ]);
 });
 
-Deno.test("a check fails in the gate only if nothing else has changed, and always after it", async () => {
+Deno.test("a failed check is certain in the gate only if nothing else has changed", async () => {
   type Cluster = ReturnType<typeof start>;
   const receive = ({ world }: Cluster, machine: string, subject: string) =>
     world.put(MachineRolloutStatus, machine, {
@@ -261,11 +262,11 @@ Deno.test("a check fails in the gate only if nothing else has changed, and alway
   const events: Readonly<Record<string, readonly [(cluster: Cluster) => unknown, string]>> = {
     "nothing": [() => {}, "failed"],
     "the same patch elsewhere": [(cluster) => receive(cluster, "x", "own"), "failed"],
-    "another patch elsewhere": [(cluster) => receive(cluster, "x", "other"), "passed"],
-    "a silent machine": [({ world }) => world.put(ClusterMachineStatus, "x", silent), "passed"],
-    "a reboot": [({ world }) => world.put(Link, "x", { nodePublicKey: "next" }), "passed"],
-    "a new machine": [({ world }) => world.put(ClusterMachineStatus, "new", {}), "passed"],
-    "a requested drain": [({ drain }) => drain("x", DisruptionPurpose.DRAIN), "passed"],
+    "another patch elsewhere": [(cluster) => receive(cluster, "x", "other"), "uncertain"],
+    "a silent machine": [({ world }) => world.put(ClusterMachineStatus, "x", silent), "uncertain"],
+    "a reboot": [({ world }) => world.put(Link, "x", { nodePublicKey: "next" }), "uncertain"],
+    "a new machine": [({ world }) => world.put(ClusterMachineStatus, "new", {}), "uncertain"],
+    "a requested drain": [({ drain }) => drain("x", DisruptionPurpose.DRAIN), "uncertain"],
   };
   for (const [name, [happen, inGate]] of Object.entries(events)) {
     const cluster = start(CONDITION);
@@ -287,5 +288,9 @@ Deno.test("a machine that failed before the baseline makes a failed check uncert
   world.put(ClusterMachineStatus, "x", { ready: false });
   const baseline = await change("down");
   world.put(MachineSetSlots, "s", { slots: [{ machine: "w", baseline }] });
+  strictEqual(await judge(3, baseline), "uncertain");
+  // That machine may need the slot for its fix.
+  const fix = { change: { kind: Kind.PATCH, subject: "fix" }, phase: Phase.QUEUED };
+  world.put(MachineRolloutStatus, "x", { rollouts: [fix] });
   strictEqual(await judge(3, baseline), "passed");
 });
