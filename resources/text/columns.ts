@@ -15,6 +15,7 @@ import {
   LABEL_MACHINE_SET,
   LABEL_NODE_NAME,
 } from "../labels.ts";
+import { hasMachineIds } from "../machine/machine_ids.ts";
 import type { Column } from "./print.ts";
 import { valueAt } from "./path.ts";
 import type { TypeDisplay } from "../../lib/cosi/resource.ts";
@@ -72,20 +73,29 @@ export function columnsOf(
   return [
     ...printColumns.map(({ name, jsonPath }) => specColumn(name, jsonPath, schema)),
     ...Object.entries(further ?? {}).map(([name, key]): Column =>
-      key.startsWith(".")
-        ? specColumn(name, key, schema)
-        : { name, text: (_, { labels, annotations }) => labels[key] ?? annotations[key] ?? "" }
+      key.startsWith(".") ? specColumn(name, key, schema) : {
+        name,
+        fields: [],
+        text: (_, { labels, annotations }) => labels[key] ?? annotations[key] ?? "",
+      }
     ),
   ];
 }
 
+/** Whether the IDs of a table are those of machines, and no column has their names. */
+export function lacksHostName(type: string, columns: readonly Column[]): boolean {
+  return hasMachineIds({ type }) && !columns.some(({ name }) => /^(?:hostname|node)$/i.test(name));
+}
+
 function specColumn(name: string, path: string, schema: DescMessage | undefined): Column {
   const values = findField(schema, path)?.enum?.value;
-  if (values === undefined) return { name, text: (spec) => valueAt(spec, path) };
+  const first = findField(schema, /^\s*\{?\s*(\.\w+)[^{}$]*\}?\s*$/.exec(path)?.[1] ?? "");
+  const fields = first && [first.number];
+  if (values === undefined) return { name, fields, text: (spec) => valueAt(spec, path) };
   // Use hyphens instead of spaces, so that scripts can split a row into fields.
   const word = (number: string): string =>
     wordsOf(values[Number(number)]?.name ?? number).replaceAll(" ", "-");
-  return { name, text: (spec) => valueAt(spec, path).replace(/\b\d+\b/g, word) };
+  return { name, fields, text: (spec) => valueAt(spec, path).replace(/\b\d+\b/g, word) };
 }
 
 function findField(schema: DescMessage | undefined, path: string): DescField | undefined {

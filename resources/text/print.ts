@@ -14,7 +14,23 @@ interface Printed {
 /** A table column: its heading, and a function that formats its cell for a resource. */
 export interface Column {
   readonly name: string;
+  /** The numbers of the fields of the spec that it reads, if they are known. */
+  readonly fields?: readonly number[] | undefined;
   text(spec: unknown, metadata: Metadata): string;
+}
+
+/** The version and the columns of a resource, and in a wide table the rest of its metadata. */
+export function cellsOf(resource: Printed, columns: readonly Column[], isWide: boolean): string[] {
+  const { metadata, metadata: { version, phase, owner, created, labels } } = resource;
+  const spec = columns.length === 0 ? undefined : specOf(resource);
+  const pairs = Object.entries(labels).map(([key, value]) =>
+    value === "" ? key : `${key}=${value}`
+  );
+  return [
+    version === 0 ? "undefined" : String(version),
+    ...columns.map(({ text }) => text(spec, metadata)),
+    ...isWide ? [phase, owner, timeText(created), pairs.join(",")] : [],
+  ];
 }
 
 /** Formats a time in RFC 3339, to the second. */

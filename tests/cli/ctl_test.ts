@@ -22,7 +22,7 @@ import { publishDefinitions } from "../../server/api/definitions.ts";
 import { createAuthorizer } from "../../server/api/authorizer.ts";
 import { createPolicy } from "../../server/api/policy.ts";
 import { createDryRunService } from "../../server/api/dry_run.ts";
-import { createNameService } from "../../server/view/names/service.ts";
+import { createListServices } from "../../server/view/lists/testing.ts";
 import { createYamlSpecOf } from "../../server/api/yaml.ts";
 import { createDecompressor } from "../../server/api/compression/dictionary.ts";
 import { batutaCommand } from "../support/program.ts";
@@ -78,13 +78,14 @@ async function withServer(body: (ctl: Ctl, state: StateCore) => Promise<void>): 
   const declared = new Set(CATALOGUE.map(({ type }) => type));
   const authorizer = createAuthorizer(CATALOGUE);
   const policy = createPolicy({ types: CATALOGUE, authorizer, state, decompressor });
-  const names = createNameService({ authorizer, state, policy });
+  const stop = new AbortController();
+  const lists = createListServices({ authorizer, state, policy }, stop.signal);
   const service = createStateService(state, {
     policy,
     yamlSpecOf: createYamlSpecOf(CATALOGUE),
     isDeclared: (type) => declared.has(type),
   });
-  const server = createRpcServer({ services: [service, names, trial], log: silentLogger });
+  const server = createRpcServer({ services: [service, ...lists, trial], log: silentLogger });
   const listener = listenTcp({ hostname: "127.0.0.1", port: 0 });
   const serving = server.serve(listener);
   const endpoint = `http://127.0.0.1:${listener.port}`;
@@ -104,6 +105,7 @@ async function withServer(body: (ctl: Ctl, state: StateCore) => Promise<void>): 
       state,
     );
   } finally {
+    stop.abort();
     server.close();
     listener.close();
     await serving;

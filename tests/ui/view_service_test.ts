@@ -204,7 +204,7 @@ const STEPS: Record<string, (server: Secured, fleet: LargeFleet) => Promise<void
     deepStrictEqual(manifests(await firstFrame(frames, (one) => manifests(one).length > 0)), [
       "private",
     ]);
-    strictEqual(calls(), 2);
+    strictEqual(calls(), 1);
     const masked = await firstFrame(progressFrames(await server.as("reader", "Reader"), own));
     deepStrictEqual([manifests(masked), JSON.stringify(masked).includes("private")], [[""], false]);
   },

@@ -2,7 +2,7 @@
 
 /** `batuta ctl machine list`: one line for each machine. @module */
 
-import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { compareNames } from "../../../lib/base/words.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import {
@@ -28,13 +28,14 @@ interface ListOptions extends ContextsOptions {
 export async function listMachines(
   state: State,
   request: Partial<Omit<ListMachinesRequest, "$typeName">>,
-): Promise<Pick<MachineList, "machines" | "warnings">> {
+): Promise<Pick<MachineList, "machines" | "warnings" | "lacksCluster">> {
   const parts = await askServer(
     state,
     ListService,
     (server) => Array.fromAsync(server.listMachines(request)),
   );
-  return { machines: parts.flatMap(({ machines }) => machines), warnings: parts.at(-1)?.warnings };
+  const { warnings, lacksCluster = false } = parts.at(-1) ?? {};
+  return { machines: parts.flatMap(({ machines }) => machines), warnings, lacksCluster };
 }
 
 /** Prints the machines by cluster and name. */
@@ -42,12 +43,15 @@ export async function runMachineList(options: ListOptions): Promise<void> {
   const [cluster, { output, selector }] = [options.cluster?.trim(), options];
   readSelection(selector);
   const warnings: MachineList["warnings"][] = [];
+  let isClusterFound = false;
   const read = async (state: State) => {
-    const list = await listMachines(state, { cluster, selector, withLabels: isData(output) })
-      .catch((error) => {
-        if (codeOf(error) !== "notFound" || !spansContexts(options)) throw error;
-      });
-    if (list === undefined) return [];
+    const list = await listMachines(state, {
+      cluster,
+      selector,
+      withLabels: isData(output),
+      allowsMissingCluster: spansContexts(options),
+    });
+    isClusterFound ||= !list.lacksCluster;
     warnings.push(list.warnings);
     return list.machines.map(rowOf).map((row) => isForPeople(output) ? cellsOf(row) : row)
       .sort((a, b) =>
@@ -68,7 +72,7 @@ export async function runMachineList(options: ListOptions): Promise<void> {
     ],
     empty: "no machines",
   });
-  if (warnings.length === 0) {
+  if (!isClusterFound) {
     throw new CodedError("notFound", `Cannot find cluster "${cluster}" in any of the contexts`);
   }
   if (!isForPeople(output)) return;

@@ -12,12 +12,13 @@ import { untilInterrupted } from "../signal.ts";
 import { listDefinitions, resolveResources } from "./type_names.ts";
 import { readSelection } from "../usage.ts";
 import { usageError } from "../../usage.ts";
-import type { Column } from "../../../resources/text/print.ts";
-import { createPrinter, type Shown } from "./output.ts";
+import { ListService } from "../../../proto/gen/batuta/lists_pb.ts";
+import type { FoundResources } from "../../../proto/gen/batuta/names_pb.ts";
+import { askServer } from "../questions.ts";
+import { createPrinter, createRowFormat, type Shown } from "./output.ts";
 import { createTable } from "../output/table.ts";
 import { isColorTerminal, writeOutput } from "../../output_write.ts";
 import { readHostNames } from "../machine/name.ts";
-import { hasMachineIds } from "../../../resources/machine/machine_ids.ts";
 import type { Format, OutputOptions } from "../output/formats.ts";
 import { print } from "../output/print.ts";
 
@@ -53,63 +54,85 @@ export async function runGet(
   }
   const selection = readSelection(selector);
   await withState(options, async (state) => {
-    const definition = await resolveResources(state, word, ids, options.namespace);
-    if (definition.type.startsWith("RedactedClusterMachineConfigs.")) {
-      console.error('batuta: this type stays empty; run "batuta ctl machine config MACHINE"');
+    if (isTable(options.output) && !options.watch) {
+      return await showTable(state, word, ids, options);
     }
-    const { namespace, type, ids: found } = definition;
-    const isTable = options.output === "table" || options.output === "wide";
-    const columns = isTable
-      ? (await import("../../../resources/text/columns.ts")).columnsOf(definition)
-      : [];
-    const lacksNames = isTable && hasMachineIds(definition) &&
-      !columns.some(({ name }) => /^(?:hostname|node)$/i.test(name));
-    const readNames = async () =>
-      lacksNames ? (await readHostNames(state, ids.length > 0 ? found : undefined)).of : undefined;
-    const target = { type, columns, readNames, namespace, ids: found, selection };
-    if (options.watch === true) await watch(state, target, options);
-    else await show(state, target, options);
+    const found = await resolveResources(state, word, ids, options.namespace);
+    warnIfRetired(found.type);
+    await (options.watch ? watch : show)(state, { ...found, selection }, options);
   });
+}
+
+function isTable(output: Format): boolean {
+  return output === "table" || output === "wide";
+}
+
+function warnIfRetired(type: string): void {
+  if (!type.startsWith("RedactedClusterMachineConfigs.")) return;
+  console.error('batuta: this type stays empty; run "batuta ctl machine config MACHINE"');
+}
+
+async function showTable(
+  state: State,
+  word: string,
+  ids: readonly string[],
+  { output, selector, ...options }: GetOptions,
+): Promise<void> {
+  const isWide = output === "wide";
+  const request = { type: word, namespace: options.namespace, ids: [...ids], selector, isWide };
+  const parts = await askServer(
+    state,
+    ListService,
+    (server) => Array.fromAsync(server.listTable(request)),
+  );
+  const { type = "", namespace = "", columns = [], hasHostNames = false } = parts[0] ?? {};
+  warnIfRetired(type);
+  const rows = parts.flatMap(({ rows }) => rows);
+  const names = new Map(rows.map(({ id, hostName }) => [id, hostName]));
+  const format = createRowFormat(isWide, columns, {
+    watch: false,
+    hostnameOf: hasHostNames ? (id) => names.get(id) || "-" : undefined,
+    isTerminal: Deno.stdout.isTerminal(),
+    bold: isColorTerminal(),
+  });
+  writeOutput(format(rows.map(({ id, cells }) => ({ namespace, type, id, cells }))));
+  if (isWide) return;
+  if (rows.length === 0) console.error(`no ${type} in namespace ${namespace}`);
+  else if (ids.length === 0 && type in BETTER_LISTS) console.error(BETTER_LISTS[type]);
 }
 
 /** The resources that a command selects. */
-interface Target {
-  readonly type: string;
-  readonly columns: readonly Column[];
-  readNames(): Promise<((id: string) => string) | undefined>;
-  readonly namespace: string;
-  readonly ids: readonly string[];
-  readonly selection: Selection;
-}
+type Target = FoundResources & { readonly selection: Selection };
 
 async function show(state: State, target: Target, { output }: GetOptions): Promise<void> {
   const { type, namespace, ids, selection } = target;
-  const [resources, hostnameOf] = await Promise.all([
-    ids.length > 0
-      ? Promise.all(ids.map((id) => state.get({ namespace, type, id })))
-      : state.list({ namespace, type }, selection),
-    target.readNames(),
-  ]);
-  const printer = createPrinter(output, target.columns, {
+  const resources = ids.length > 0
+    ? await Promise.all(ids.map((id) => state.get({ namespace, type, id })))
+    : await state.list({ namespace, type }, selection);
+  const printer = createPrinter(output, [], {
     watch: false,
-    hostnameOf,
-    isTerminal: Deno.stdout.isTerminal(),
     single: ids.length === 1,
-    bold: isColorTerminal(),
+    bold: false,
   });
   writeOutput(printer.print(resources.map((resource) => ({ resource })), true));
-  if (resources.length === 0 && output === "table") {
-    console.error(`no ${type} in namespace ${namespace}`);
-  } else if (output === "table" && ids.length === 0 && type in BETTER_LISTS) {
-    console.error(BETTER_LISTS[type]);
-  }
+}
+
+async function readColumns(state: State, target: Target) {
+  const { columnsOf, lacksHostName } = await import("../../../resources/text/columns.ts");
+  const columns = columnsOf(target);
+  if (!lacksHostName(target.type, columns)) return { columns };
+  const ids = target.ids.length > 0 ? target.ids : undefined;
+  return { columns, hostnameOf: (await readHostNames(state, ids)).of };
 }
 
 async function watch(state: State, target: Target, { output }: GetOptions): Promise<void> {
   const { type, namespace, ids: [id], selection } = target;
-  const printer = createPrinter(output, target.columns, {
+  const { columns, hostnameOf } = isTable(output)
+    ? await readColumns(state, target)
+    : { columns: [], hostnameOf: undefined };
+  const printer = createPrinter(output, columns, {
     watch: true,
-    hostnameOf: await target.readNames(),
+    hostnameOf,
     isTerminal: Deno.stdout.isTerminal(),
     single: false,
     bold: isColorTerminal(),

@@ -8,14 +8,14 @@
  * @module
  */
 
-import type { Metadata } from "../../../lib/cosi/resource.ts";
+import type { Ref } from "../../../lib/cosi/resource.ts";
 import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
 import type { EventType } from "../../../lib/cosi/state/state.ts";
 import {
+  cellsOf,
   type Column,
   metadataObject,
   specOf,
-  timeText,
   yamlDocument,
 } from "../../../resources/text/print.ts";
 import { type DataFormat, type Format, isData } from "../output/formats.ts";
@@ -67,15 +67,36 @@ function nameOf({ metadata }: RawResource): string {
 function tablePrinter(
   wide: boolean,
   columns: readonly Column[],
-  { watch, bold, isTerminal = false, ...options }: TableOptions,
+  options: TableOptions,
 ): ResourcePrinter {
+  const format = createRowFormat(wide, columns.map(({ name }) => name), options);
+  return {
+    print: (batch) =>
+      format(batch.map(({ resource, event }) => (
+        { ...resource.metadata, event, cells: cellsOf(resource, columns, wide) }
+      ))),
+  };
+}
+
+/** A resource in a table, with the result of `cellsOf`. */
+interface Row extends Ref {
+  readonly event?: EventType | undefined;
+  readonly cells: readonly string[];
+}
+
+/** Returns a function that formats the next rows of a table. */
+export function createRowFormat(
+  wide: boolean,
+  columns: readonly string[],
+  { watch, bold, isTerminal = false, ...options }: TableOptions,
+): (rows: readonly Row[]) => string {
   const headings = [
     ...(watch ? ["event"] : []),
     "namespace",
     "type",
     "id",
     "version",
-    ...columns.map(({ name }) => name),
+    ...columns,
     ...(wide ? ["phase", "owner", "created", "labels"] : []),
   ];
   const endsWithText = LONG_COLUMNS.test(headings.at(-1) ?? "");
@@ -85,34 +106,11 @@ function tablePrinter(
     bold,
     ...!endsWithText && { inFull: headings.length - 1 },
   });
-  return {
-    print: (batch) =>
-      table.render(batch.map(({ resource, event }) => {
-        const { metadata } = resource;
-        const spec = columns.length === 0 ? undefined : specOf(resource);
-        const cells = [
-          ...(watch ? [event ?? ""] : []),
-          metadata.namespace,
-          metadata.type.split(".", 1)[0] ?? "",
-          metadata.id,
-          versionText(metadata),
-          ...columns.map(({ text }) => text(spec, metadata)),
-          ...(wide
-            ? [metadata.phase, metadata.owner, timeText(metadata.created), labelText(metadata)]
-            : []),
-        ];
-        return hostnameOf ? cells.toSpliced(hostnameAt, 0, hostnameOf(metadata.id)) : cells;
-      })),
-  };
-}
-
-function versionText({ version }: Metadata): string {
-  return version === 0 ? "undefined" : String(version);
-}
-
-function labelText({ labels }: Metadata): string {
-  return Object.entries(labels).map(([key, value]) => value === "" ? key : `${key}=${value}`)
-    .join(",");
+  return (rows) =>
+    table.render(rows.map(({ event = "", namespace, type, id, cells }) => {
+      const all = [...watch ? [event] : [], namespace, type.split(".", 1)[0] ?? "", id, ...cells];
+      return hostnameOf ? all.toSpliced(hostnameAt, 0, hostnameOf(id)) : all;
+    }));
 }
 
 /** The data of a resource in JSON. */

@@ -23,7 +23,7 @@ import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { partialDecoder } from "../fleet/partial_decoder.ts";
 import type { Row } from "../fleet/row.ts";
 import { checkNames } from "../names/limits.ts";
-import { checkCluster, queriesOf, type Question, withFleet } from "./question.ts";
+import { queriesOf, type Question, whyNoCluster, withFleet } from "./question.ts";
 import { readProblems, warningsOf } from "./warnings.ts";
 
 const BATCH_ROWS = 500;
@@ -83,12 +83,13 @@ function checkSelector(selector: string | undefined, all: readonly RawResource[]
 /** Answers ListMachines. */
 export async function* listMachines(
   question: Question,
-  { selector, cluster, machine, withLabels }: ListMachinesRequest,
+  { selector, cluster, machine, withLabels, allowsMissingCluster }: ListMachinesRequest,
 ): AsyncGenerator<MessageInitShape<typeof MachineListSchema>> {
   const { reader, getsViews } = question;
   const queries = queriesOf(selector);
   checkNames([machine]);
-  await checkCluster(question, cluster);
+  const missing = await whyNoCluster(question, cluster);
+  if (missing !== undefined && !allowsMissingCluster) throw missing;
   // These reads wait for the controllers, so they come first.
   const members = await readOf(reader, ClusterMachineStatus, machine);
   const upgrades = await readOf(reader, MachineUpgrade, machine);
@@ -118,5 +119,5 @@ export async function* listMachines(
   const problems = (await readProblems(question)).filter(({ machine, clusters }) =>
     machine === "" && (cluster === undefined || clusters.includes(cluster))
   );
-  yield { machines, warnings: warningsOf(question, cluster, problems) };
+  yield { machines, warnings: warningsOf(question, cluster, problems), lacksCluster: !!missing };
 }

@@ -25,7 +25,7 @@ import { ambiguous, checkNames } from "../names/limits.ts";
 import { MachineNames } from "../names/machines.ts";
 import { readVisibleNames } from "../names/service.ts";
 import { readStatuses } from "./patch_statuses.ts";
-import { checkCluster, queriesOf, type Question } from "./question.ts";
+import { queriesOf, type Question, whyNoCluster } from "./question.ts";
 import { warningsOf } from "./warnings.ts";
 
 /** The scopes in the order in which they are applied, each with the label that names its target. */
@@ -78,7 +78,8 @@ async function selectPatches(question: Question, request: ListPatchesRequest): P
   checkNames([machine, patch]);
   const [query] = queriesOf(selector);
   const isWanted = machine === undefined ? () => true : await selectorOf(question, machine);
-  await checkCluster(question, cluster);
+  const missing = await whyNoCluster(question, cluster);
+  if (missing !== undefined) throw missing;
   const labels = cluster === undefined ? {} : { [LABEL_CLUSTER]: cluster };
   const patches = (await question.reader.list(ConfigPatch, selectionOf(labels, query?.terms)))
     .map(({ metadata }) => metadata).filter((each) => each.phase === "running" && isWanted(each));

@@ -6,6 +6,7 @@ import type { Clock } from "../../../lib/base/clock.ts";
 import type { AccessPolicy } from "../../../lib/cosi/remote/access_policy.ts";
 import type { Runtime } from "../../../lib/cosi/engine/runtime.ts";
 import { readerFor, type StateReader } from "../../../lib/cosi/remote/allowed_reads.ts";
+import type { YamlSpecOf } from "../../../lib/cosi/remote/replies.ts";
 import type { LabelQuery } from "../../../lib/cosi/state/label_query.ts";
 import { parseNewSelector } from "../../../lib/cosi/state/label_selector.ts";
 import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
@@ -23,6 +24,7 @@ export interface ListSource extends ProgressSource {
   readonly policy: AccessPolicy;
   readonly fleet: Fleet;
   readonly clock: Clock;
+  readonly yamlSpecOf: YamlSpecOf;
 }
 
 /** One call of a list. */
@@ -73,10 +75,13 @@ export function queriesOf(selector: string | undefined): LabelQuery[] {
   );
 }
 
-/** Throws `notFound` unless the caller may list the cluster that a request names. */
-export async function checkCluster({ reader }: Question, name: string | undefined): Promise<void> {
-  if (name === undefined) return;
+/** The error for a request that names a cluster which the caller does not find in its list. */
+export async function whyNoCluster(
+  { reader }: Question,
+  name: string | undefined,
+): Promise<CodedError | undefined> {
+  if (name === undefined) return undefined;
   checkNames([name]);
   const names = (await reader.list(Cluster)).map(({ metadata }) => metadata.id);
-  if (!names.includes(name)) throw unknownCluster(name, names);
+  return names.includes(name) ? undefined : unknownCluster(name, names);
 }

@@ -8,6 +8,7 @@ import { listClusters } from "./clusters.ts";
 import { listMachines } from "./machines.ts";
 import { listPatches } from "./patches.ts";
 import { type ListSource, questionOf } from "./question.ts";
+import { listTable } from "./resource_table.ts";
 import { warningsOf } from "./warnings.ts";
 
 /** Creates the service. */
@@ -16,6 +17,7 @@ export function createListService(source: ListSource): Service {
     listClusters: (request, call) => listClusters(questionOf(source, call), request),
     listMachines: (request, call) => listMachines(questionOf(source, call), request),
     listPatches: (request, call) => listPatches(questionOf(source, call), request, call.signal),
+    listTable: (request, call) => listTable(questionOf(source, call), request),
     listHolds: ({ cluster }, call) => warningsOf(questionOf(source, call), cluster),
   });
 }

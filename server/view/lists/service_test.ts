@@ -3,7 +3,6 @@
 // The lists and the names must tell a caller no more than its own reads of the state.
 
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
-import { systemClock } from "../../../lib/base/clock.ts";
 import { codeOf } from "../../../lib/base/errors.ts";
 import type { ResourceType } from "../../../lib/cosi/resource.ts";
 import { type Content, putResource } from "../../../lib/cosi/typed.ts";
@@ -26,16 +25,7 @@ import { machine } from "../../../resources/templates/testing.ts";
 import type { AuthMode } from "../../api/authorizer.ts";
 import { publishDefinitions } from "../../api/definitions.ts";
 import { grant, startAuthTestServer, type TestClient } from "../../api/testing_auth_server.ts";
-import { shareFleet } from "../fleet/table.ts";
-import { createNameService } from "../names/service.ts";
-import type { ListSource } from "./question.ts";
-import { createListService } from "./service.ts";
-
-const IDLE: ListSource["runtime"] = {
-  resynced: Promise.resolve(),
-  progressOf: () => ({ isReconciling: false, wait: undefined }),
-  waits: { find: () => undefined },
-};
+import { createListServices } from "./testing.ts";
 
 /** Each cluster is paused, and has a patch for its one machine, which is not connected. */
 const CLUSTERS = { own: machine(1), other: machine(2) };
@@ -44,11 +34,10 @@ async function startServer(cleanup: AsyncDisposableStack, mode: AuthMode = "acco
   const stop = new AbortController();
   const server = cleanup.use(startAuthTestServer({
     mode,
-    extend(policy, parts) {
-      const source = { ...parts, policy, clock: systemClock, runtime: IDLE, signal: stop.signal };
-      const lists = createListService({ ...source, fleet: shareFleet(source) });
-      return { policy, services: [lists, createNameService(source)] };
-    },
+    extend: (policy, parts) => ({
+      policy,
+      services: createListServices({ ...parts, policy }, stop.signal),
+    }),
   }));
   cleanup.defer(() => stop.abort());
   const put = <T extends ResourceType>(type: T, id: string, content: Content<T>) =>
@@ -77,11 +66,15 @@ function outcomeOf(ids: Promise<readonly string[]>): Promise<unknown> {
 function questionsOf({ channel }: TestClient) {
   const [lists, names] = [createClient(ListService, channel), createClient(NameService, channel)];
   const machines = async (request = {}) => await Array.fromAsync(lists.listMachines(request));
-  return { lists, names, machines };
+  const table = async (type: string, ...ids: string[]) =>
+    (await Array.fromAsync(lists.listTable({ type, ids, isWide: true }))).flatMap(({ rows }) =>
+      rows
+    );
+  return { lists, names, machines, table };
 }
 
 async function assertSameAsState(client: TestClient, who: string): Promise<void> {
-  const { lists, names, machines } = questionsOf(client);
+  const { lists, names, machines, table } = questionsOf(client);
   const listed = (type: ResourceType) =>
     outcomeOf(client.state.list(type).then((all) => all.map(({ metadata }) => metadata.id)));
   const answers = [
@@ -104,6 +97,10 @@ async function assertSameAsState(client: TestClient, who: string): Promise<void>
     await orNone(MachineStatus),
     await orNone(ClusterMaintenance),
   ], who);
+  for (const type of [Cluster, ConfigPatch, MachineStatus]) {
+    const rows = table(type.type).then((all) => all.map(({ id }) => id));
+    deepStrictEqual(await outcomeOf(rows), await listed(type), `${type.type} for ${who}`);
+  }
 }
 
 Deno.test("each role gets the rows, names and pauses that it may list in the state", async () => {
@@ -129,7 +126,7 @@ Deno.test("no answer and no error shows another cluster to a role on one", async
   const operator = await server.as("o", "None");
   await grant(server.state, ["o", "Operator", "own"]);
   const textsFor = (client: TestClient): Promise<string[]> => {
-    const { lists, names, machines } = questionsOf(client);
+    const { lists, names, machines, table } = questionsOf(client);
     return Promise.all([
       lists.listClusters({}),
       machines({ withLabels: true }),
@@ -139,6 +136,8 @@ Deno.test("no answer and no error shows another cluster to a role on one", async
       lists.listPatches({ patch: "othe-patch" }),
       lists.listPatches({ machine: "othe-1" }),
       lists.listHolds({ cluster: "other" }),
+      table("clustermachines"),
+      table("configpatches"),
       names.listHostNames({ ids: [CLUSTERS.other] }),
       names.findMachines({ names: ["192.0.2.1"] }),
       names.findMachines({ names: ["192.0.2.1"], keepsUnknown: true }),
@@ -153,7 +152,8 @@ Deno.test("no answer and no error shows another cluster to a role on one", async
     ok(at === 3 || !text.includes(CLUSTERS.other), `question ${at}`);
   }
   doesNotMatch(admin.join(), /hush/);
-  const { lists } = questionsOf(operator);
+  const { lists, table } = questionsOf(operator);
+  await rejects(table("clusters", "other"), { code: "permissionDenied" });
   await rejects(lists.listClusters({ name: "other" }), { code: "permissionDenied" });
   strictEqual((await lists.listPatches({})).patches[0]?.targetName, "own-1");
 });

@@ -21,7 +21,7 @@ import { createFilteredView } from "../filtered_view.ts";
 import { checkNames } from "./limits.ts";
 import { MachineNames } from "./machines.ts";
 import { findTarget } from "./target.ts";
-import { getType } from "./type_names.ts";
+import { getType, type TypeDefinition } from "./type_names.ts";
 
 /** The dependencies of the service. */
 export interface NameSource extends Required<GuardedState> {
@@ -64,7 +64,11 @@ function isName(word: string): boolean {
   return parseMachineId(word) === undefined;
 }
 
-async function findResources(reader: StateReader, { type, namespace, ids }: FindResourcesRequest) {
+/** Answers FindResources. */
+export async function findResources(
+  reader: StateReader,
+  { type, namespace, ids }: Omit<FindResourcesRequest, "$typeName">,
+): Promise<Kind & Partial<TypeDefinition> & { ids: string[] }> {
   checkNames([type, namespace]);
   checkNames(ids);
   if (type === undefined) {

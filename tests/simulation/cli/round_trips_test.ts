@@ -33,6 +33,8 @@ const ONE_QUESTION = [
   "fleet list",
   "explain",
   "doctor",
+  "get machinesets",
+  "get machinestatuses",
 ];
 
 const FOLLOWS = { roundTrips: 3, because: "it can wait, and asks for the details at the end" };
@@ -47,7 +49,6 @@ const EXCEPTIONS: Readonly<Record<string, Partial<Limits> & { readonly because: 
   "cluster status one": FOLLOWS,
   "cluster status one -o json": FOLLOWS,
   "diff -f FILE": PLANS,
-  "get machinesets": { bytesPerPrinted: 8, because: "it gets whole resources for a table" },
   "rollout status one": FOLLOWS,
   "site status": { bytesPerPrinted: 25, because: "it gets three resources for each row" },
   "template diff -f FILE": PLANS,
@@ -89,6 +90,7 @@ const FORMS = [
   "explain one",
   "explain worker-1",
   "get machinesets -o json",
+  "get machinestatuses",
   "get machinestatuses worker-1",
   "history --diff",
   "machine list --cluster one",

@@ -5,7 +5,7 @@
 import { fromJsonString, toBinary, toJsonString } from "@bufbuild/protobuf";
 import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
-import type { ServiceParts } from "../server/services.ts";
+import { IDLE_RUNTIME } from "../../../server/view/lists/testing.ts";
 import type { CtlTarget } from "./ctl.ts";
 import type { Fixture } from "../world/fixture.ts";
 import { CLUSTER } from "../world/world.ts";
@@ -16,13 +16,6 @@ function renamed(text: string, copy: number): string {
     .replace(/\b[0-9a-f]{8}(?=(?:-[0-9a-f]{4}){3}-0{8})/g, `f${String(copy).padStart(7, "0")}`)
     .replace(/\b(?:cp|worker|spare)-\d+\b/g, `$&x${copy}`);
 }
-
-/** No controller has work, or would keep the copies. */
-const IDLE_RUNTIME: ServiceParts["runtime"] = {
-  resynced: Promise.resolve(),
-  progressOf: () => ({ isReconciling: false, wait: undefined }),
-  waits: { find: () => undefined },
-};
 
 /**
  * Adds copies of the cluster and of all machines under other names, and returns a server for them

@@ -77,7 +77,7 @@ export function createCliServices(parts: ServiceParts): Service[] {
   const fleet = shareFleet(parts);
   return [
     createNameService(parts),
-    createListService({ ...parts, fleet }),
+    createListService({ ...parts, fleet, yamlSpecOf }),
     createStateService(state, {
       policy: withDeletionProtection(policy, state, clock),
       yamlSpecOf,
