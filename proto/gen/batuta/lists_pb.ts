@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/lists.proto.
  */
 export const file_batuta_lists: GenFile = /*@__PURE__*/
-  fileDesc("ChJiYXR1dGEvbGlzdHMucHJvdG8SDmJhdHV0YS52aWV3LnYxIqICCghXYXJuaW5ncxIyCghwcm9ibGVtcxgBIAMoCzIgLmJhdHV0YS52aWV3LnYxLldhcm5pbmdzLlByb2JsZW0SLAoFaG9sZHMYAiADKAsyHS5iYXR1dGEudmlldy52MS5XYXJuaW5ncy5Ib2xkEhYKDmhhc19tb3JlX2hvbGRzGAMgASgIGlMKB1Byb2JsZW0SDgoGcmVhc29uGAEgASgJEhAKCGNsdXN0ZXJzGAIgAygJEhQKDG5lZWRzX3BlcnNvbhgDIAEoCBIQCghtYWNoaW5lcxgEIAEoDRpHCgRIb2xkEg8KB2NsdXN0ZXIYASABKAkSDAoEY29kZRgCIAEoCRIPCgdtZXNzYWdlGAMgASgJEg8KB2NvbW1hbmQYBCABKAkiIwoQTGlzdEhvbGRzUmVxdWVzdBIPCgdjbHVzdGVyGAEgASgJIkcKE0xpc3RDbHVzdGVyc1JlcXVlc3QSFQoIc2VsZWN0b3IYASABKAlIAIgBARIMCgRuYW1lGAIgASgJQgsKCV9zZWxlY3RvciLqAwoLQ2x1c3Rlckxpc3QSMQoIY2x1c3RlcnMYASADKAsyHy5iYXR1dGEudmlldy52MS5DbHVzdGVyTGlzdC5Sb3cSKgoId2FybmluZ3MYAiABKAsyGC5iYXR1dGEudmlldy52MS5XYXJuaW5ncxr7AgoDUm93EgwKBG5hbWUYASABKAkSDQoFcGhhc2UYAiABKAkSDQoFcmVhZHkYAyABKAgSEAoIbWFjaGluZXMYBCABKA0SDwoHaGVhbHRoeRgFIAEoDRIRCgljb25uZWN0ZWQYBiABKA0SDQoFdGFsb3MYByABKAkSEgoKa3ViZXJuZXRlcxgIIAEoCRIVCg1ydW5uaW5nX3RhbG9zGAkgASgJEhoKEnJ1bm5pbmdfa3ViZXJuZXRlcxgKIAEoCRIRCglhdmFpbGFibGUYCyABKAgSDwoHdGFpbnRlZBgMIAEoCBI7CgZsYWJlbHMYDSADKAsyKy5iYXR1dGEudmlldy52MS5DbHVzdGVyTGlzdC5Sb3cuTGFiZWxzRW50cnkSEAoIcHJvYmxlbXMYDiADKAkSGgoSbGFja3Nfb25seV9wbGFubmVkGA8gASgIGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEigQEKE0xpc3RNYWNoaW5lc1JlcXVlc3QSFQoIc2VsZWN0b3IYASABKAlIAIgBARIUCgdjbHVzdGVyGAIgASgJSAGIAQESDwoHbWFjaGluZRgDIAEoCRITCgt3aXRoX2xhYmVscxgEIAEoCEILCglfc2VsZWN0b3JCCgoIX2NsdXN0ZXIiyQMKC01hY2hpbmVMaXN0EjEKCG1hY2hpbmVzGAEgAygLMh8uYmF0dXRhLnZpZXcudjEuTWFjaGluZUxpc3QuUm93EioKCHdhcm5pbmdzGAIgASgLMhguYmF0dXRhLnZpZXcudjEuV2FybmluZ3Ma2gIKA1JvdxIMCgRuYW1lGAEgASgJEgwKBHV1aWQYAiABKAkSDwoHY2x1c3RlchgDIAEoCRIMCgRyb2xlGAQgASgJEg4KBnN0YXR1cxgFIAEoCRIOCgZyZWFzb24YBiABKAkSEQoJY29ubmVjdGVkGAcgASgIEg0KBXRhbG9zGAggASgJEhQKDHRhcmdldF90YWxvcxgJIAEoCRIPCgdhZGRyZXNzGAogASgJEgwKBGFyY2gYCyABKAkSDQoFY29yZXMYDCABKA0SEgoKbWVtb3J5X21pYhgNIAEoDRISCgpkaXNrX2J5dGVzGA4gAygEEjsKBmxhYmVscxgPIAMoCzIrLmJhdHV0YS52aWV3LnYxLk1hY2hpbmVMaXN0LlJvdy5MYWJlbHNFbnRyeRotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIsQBChJMaXN0UGF0Y2hlc1JlcXVlc3QSFQoIc2VsZWN0b3IYASABKAlIAIgBARIUCgdjbHVzdGVyGAIgASgJSAGIAQESFAoHbWFjaGluZRgDIAEoCUgCiAEBEhIKBXBhdGNoGAQgASgJSAOIAQESEwoLd2l0aF9zdGF0dXMYBSABKAgSEwoLd2l0aF9sYWJlbHMYBiABKAhCCwoJX3NlbGVjdG9yQgoKCF9jbHVzdGVyQgoKCF9tYWNoaW5lQggKBl9wYXRjaCKOAwoJUGF0Y2hMaXN0Ei4KB3BhdGNoZXMYASADKAsyHS5iYXR1dGEudmlldy52MS5QYXRjaExpc3QuUm93EioKCHdhcm5pbmdzGAIgASgLMhguYmF0dXRhLnZpZXcudjEuV2FybmluZ3MapAIKA1JvdxIKCgJpZBgBIAEoCRIMCgRuYW1lGAIgASgJEg8KB2NsdXN0ZXIYAyABKAkSDQoFc2NvcGUYBCABKAkSDgoGdGFyZ2V0GAUgASgJEhMKC3RhcmdldF9uYW1lGAYgASgJEg8KB2VuYWJsZWQYByABKAgSDwoHdXBkYXRlZBgIIAEoCRINCgVvd25lchgJIAEoCRI5CgZsYWJlbHMYCiADKAsyKS5iYXR1dGEudmlldy52MS5QYXRjaExpc3QuUm93LkxhYmVsc0VudHJ5Eg4KBnN0YXR1cxgLIAEoCRITCgtzdGF0dXNfdGV4dBgMIAEoCRotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBMsoCCgtMaXN0U2VydmljZRJQCgxMaXN0Q2x1c3RlcnMSIy5iYXR1dGEudmlldy52MS5MaXN0Q2x1c3RlcnNSZXF1ZXN0GhsuYmF0dXRhLnZpZXcudjEuQ2x1c3Rlckxpc3QSUgoMTGlzdE1hY2hpbmVzEiMuYmF0dXRhLnZpZXcudjEuTGlzdE1hY2hpbmVzUmVxdWVzdBobLmJhdHV0YS52aWV3LnYxLk1hY2hpbmVMaXN0MAESTAoLTGlzdFBhdGNoZXMSIi5iYXR1dGEudmlldy52MS5MaXN0UGF0Y2hlc1JlcXVlc3QaGS5iYXR1dGEudmlldy52MS5QYXRjaExpc3QSRwoJTGlzdEhvbGRzEiAuYmF0dXRhLnZpZXcudjEuTGlzdEhvbGRzUmVxdWVzdBoYLmJhdHV0YS52aWV3LnYxLldhcm5pbmdzYgZwcm90bzM");
+  fileDesc("ChJiYXR1dGEvbGlzdHMucHJvdG8SDmJhdHV0YS52aWV3LnYxIqICCghXYXJuaW5ncxIyCghwcm9ibGVtcxgBIAMoCzIgLmJhdHV0YS52aWV3LnYxLldhcm5pbmdzLlByb2JsZW0SLAoFaG9sZHMYAiADKAsyHS5iYXR1dGEudmlldy52MS5XYXJuaW5ncy5Ib2xkEhYKDmhhc19tb3JlX2hvbGRzGAMgASgIGlMKB1Byb2JsZW0SDgoGcmVhc29uGAEgASgJEhAKCGNsdXN0ZXJzGAIgAygJEhQKDG5lZWRzX3BlcnNvbhgDIAEoCBIQCghtYWNoaW5lcxgEIAEoDRpHCgRIb2xkEg8KB2NsdXN0ZXIYASABKAkSDAoEY29kZRgCIAEoCRIPCgdtZXNzYWdlGAMgASgJEg8KB2NvbW1hbmQYBCABKAkiIwoQTGlzdEhvbGRzUmVxdWVzdBIPCgdjbHVzdGVyGAEgASgJIkcKE0xpc3RDbHVzdGVyc1JlcXVlc3QSFQoIc2VsZWN0b3IYASABKAlIAIgBARIMCgRuYW1lGAIgASgJQgsKCV9zZWxlY3RvciLqAwoLQ2x1c3Rlckxpc3QSMQoIY2x1c3RlcnMYASADKAsyHy5iYXR1dGEudmlldy52MS5DbHVzdGVyTGlzdC5Sb3cSKgoId2FybmluZ3MYAiABKAsyGC5iYXR1dGEudmlldy52MS5XYXJuaW5ncxr7AgoDUm93EgwKBG5hbWUYASABKAkSDQoFcGhhc2UYAiABKAkSDQoFcmVhZHkYAyABKAgSEAoIbWFjaGluZXMYBCABKA0SDwoHaGVhbHRoeRgFIAEoDRIRCgljb25uZWN0ZWQYBiABKA0SDQoFdGFsb3MYByABKAkSEgoKa3ViZXJuZXRlcxgIIAEoCRIVCg1ydW5uaW5nX3RhbG9zGAkgASgJEhoKEnJ1bm5pbmdfa3ViZXJuZXRlcxgKIAEoCRIRCglhdmFpbGFibGUYCyABKAgSDwoHdGFpbnRlZBgMIAEoCBI7CgZsYWJlbHMYDSADKAsyKy5iYXR1dGEudmlldy52MS5DbHVzdGVyTGlzdC5Sb3cuTGFiZWxzRW50cnkSEAoIcHJvYmxlbXMYDiADKAkSGgoSbGFja3Nfb25seV9wbGFubmVkGA8gASgIGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEioQEKE0xpc3RNYWNoaW5lc1JlcXVlc3QSFQoIc2VsZWN0b3IYASABKAlIAIgBARIUCgdjbHVzdGVyGAIgASgJSAGIAQESDwoHbWFjaGluZRgDIAEoCRITCgt3aXRoX2xhYmVscxgEIAEoCBIeChZhbGxvd3NfbWlzc2luZ19jbHVzdGVyGAUgASgIQgsKCV9zZWxlY3RvckIKCghfY2x1c3RlciLgAwoLTWFjaGluZUxpc3QSMQoIbWFjaGluZXMYASADKAsyHy5iYXR1dGEudmlldy52MS5NYWNoaW5lTGlzdC5Sb3cSKgoId2FybmluZ3MYAiABKAsyGC5iYXR1dGEudmlldy52MS5XYXJuaW5ncxIVCg1sYWNrc19jbHVzdGVyGAMgASgIGtoCCgNSb3cSDAoEbmFtZRgBIAEoCRIMCgR1dWlkGAIgASgJEg8KB2NsdXN0ZXIYAyABKAkSDAoEcm9sZRgEIAEoCRIOCgZzdGF0dXMYBSABKAkSDgoGcmVhc29uGAYgASgJEhEKCWNvbm5lY3RlZBgHIAEoCBINCgV0YWxvcxgIIAEoCRIUCgx0YXJnZXRfdGFsb3MYCSABKAkSDwoHYWRkcmVzcxgKIAEoCRIMCgRhcmNoGAsgASgJEg0KBWNvcmVzGAwgASgNEhIKCm1lbW9yeV9taWIYDSABKA0SEgoKZGlza19ieXRlcxgOIAMoBBI7CgZsYWJlbHMYDyADKAsyKy5iYXR1dGEudmlldy52MS5NYWNoaW5lTGlzdC5Sb3cuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASLEAQoSTGlzdFBhdGNoZXNSZXF1ZXN0EhUKCHNlbGVjdG9yGAEgASgJSACIAQESFAoHY2x1c3RlchgCIAEoCUgBiAEBEhQKB21hY2hpbmUYAyABKAlIAogBARISCgVwYXRjaBgEIAEoCUgDiAEBEhMKC3dpdGhfc3RhdHVzGAUgASgIEhMKC3dpdGhfbGFiZWxzGAYgASgIQgsKCV9zZWxlY3RvckIKCghfY2x1c3RlckIKCghfbWFjaGluZUIICgZfcGF0Y2gijgMKCVBhdGNoTGlzdBIuCgdwYXRjaGVzGAEgAygLMh0uYmF0dXRhLnZpZXcudjEuUGF0Y2hMaXN0LlJvdxIqCgh3YXJuaW5ncxgCIAEoCzIYLmJhdHV0YS52aWV3LnYxLldhcm5pbmdzGqQCCgNSb3cSCgoCaWQYASABKAkSDAoEbmFtZRgCIAEoCRIPCgdjbHVzdGVyGAMgASgJEg0KBXNjb3BlGAQgASgJEg4KBnRhcmdldBgFIAEoCRITCgt0YXJnZXRfbmFtZRgGIAEoCRIPCgdlbmFibGVkGAcgASgIEg8KB3VwZGF0ZWQYCCABKAkSDQoFb3duZXIYCSABKAkSOQoGbGFiZWxzGAogAygLMikuYmF0dXRhLnZpZXcudjEuUGF0Y2hMaXN0LlJvdy5MYWJlbHNFbnRyeRIOCgZzdGF0dXMYCyABKAkSEwoLc3RhdHVzX3RleHQYDCABKAkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASKIAQoQTGlzdFRhYmxlUmVxdWVzdBIMCgR0eXBlGAEgASgJEhYKCW5hbWVzcGFjZRgCIAEoCUgAiAEBEgsKA2lkcxgDIAMoCRIVCghzZWxlY3RvchgEIAEoCUgBiAEBEg8KB2lzX3dpZGUYBSABKAhCDAoKX25hbWVzcGFjZUILCglfc2VsZWN0b3IivwEKDVJlc291cmNlVGFibGUSDAoEdHlwZRgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSDwoHY29sdW1ucxgDIAMoCRIWCg5oYXNfaG9zdF9uYW1lcxgEIAEoCBIvCgRyb3dzGAUgAygLMiEuYmF0dXRhLnZpZXcudjEuUmVzb3VyY2VUYWJsZS5Sb3caMwoDUm93EgoKAmlkGAEgASgJEg0KBWNlbGxzGAIgAygJEhEKCWhvc3RfbmFtZRgDIAEoCTKaAwoLTGlzdFNlcnZpY2USUAoMTGlzdENsdXN0ZXJzEiMuYmF0dXRhLnZpZXcudjEuTGlzdENsdXN0ZXJzUmVxdWVzdBobLmJhdHV0YS52aWV3LnYxLkNsdXN0ZXJMaXN0ElIKDExpc3RNYWNoaW5lcxIjLmJhdHV0YS52aWV3LnYxLkxpc3RNYWNoaW5lc1JlcXVlc3QaGy5iYXR1dGEudmlldy52MS5NYWNoaW5lTGlzdDABEkwKC0xpc3RQYXRjaGVzEiIuYmF0dXRhLnZpZXcudjEuTGlzdFBhdGNoZXNSZXF1ZXN0GhkuYmF0dXRhLnZpZXcudjEuUGF0Y2hMaXN0Ek4KCUxpc3RUYWJsZRIgLmJhdHV0YS52aWV3LnYxLkxpc3RUYWJsZVJlcXVlc3QaHS5iYXR1dGEudmlldy52MS5SZXNvdXJjZVRhYmxlMAESRwoJTGlzdEhvbGRzEiAuYmF0dXRhLnZpZXcudjEuTGlzdEhvbGRzUmVxdWVzdBoYLmJhdHV0YS52aWV3LnYxLldhcm5pbmdzYgZwcm90bzM");
 
 /**
  * What a reader of a list should also know.
@@ -316,6 +316,13 @@ export type ListMachinesRequest = Message<"batuta.view.v1.ListMachinesRequest"> 
    * @generated from field: bool with_labels = 4;
    */
   withLabels: boolean;
+
+  /**
+   * Sets `lacks_cluster` instead of failing, for a client that asks several servers.
+   *
+   * @generated from field: bool allows_missing_cluster = 5;
+   */
+  allowsMissingCluster: boolean;
 };
 
 /**
@@ -340,6 +347,13 @@ export type MachineList = Message<"batuta.view.v1.MachineList"> & {
    * @generated from field: batuta.view.v1.Warnings warnings = 2;
    */
   warnings?: Warnings | undefined;
+
+  /**
+   * In the last reply.
+   *
+   * @generated from field: bool lacks_cluster = 3;
+   */
+  lacksCluster: boolean;
 };
 
 /**
@@ -603,6 +617,118 @@ export const PatchList_RowSchema: GenMessage<PatchList_Row> = /*@__PURE__*/
   messageDesc(file_batuta_lists, 7, 0);
 
 /**
+ * @generated from message batuta.view.v1.ListTableRequest
+ */
+export type ListTableRequest = Message<"batuta.view.v1.ListTableRequest"> & {
+  /**
+   * As for NameService.FindResources.
+   *
+   * @generated from field: string type = 1;
+   */
+  type: string;
+
+  /**
+   * @generated from field: optional string namespace = 2;
+   */
+  namespace?: string | undefined;
+
+  /**
+   * Each must exist. Without IDs, the table has all resources that match the selector.
+   *
+   * @generated from field: repeated string ids = 3;
+   */
+  ids: string[];
+
+  /**
+   * @generated from field: optional string selector = 4;
+   */
+  selector?: string | undefined;
+
+  /**
+   * @generated from field: bool is_wide = 5;
+   */
+  isWide: boolean;
+};
+
+/**
+ * Describes the message batuta.view.v1.ListTableRequest.
+ * Use `create(ListTableRequestSchema)` to create a new message.
+ */
+export const ListTableRequestSchema: GenMessage<ListTableRequest> = /*@__PURE__*/
+  messageDesc(file_batuta_lists, 8);
+
+/**
+ * @generated from message batuta.view.v1.ResourceTable
+ */
+export type ResourceTable = Message<"batuta.view.v1.ResourceTable"> & {
+  /**
+   * In full: "Clusters.omni.sidero.dev".
+   *
+   * @generated from field: string type = 1;
+   */
+  type: string;
+
+  /**
+   * @generated from field: string namespace = 2;
+   */
+  namespace: string;
+
+  /**
+   * @generated from field: repeated string columns = 3;
+   */
+  columns: string[];
+
+  /**
+   * The IDs are those of machines, and no column has their host names.
+   *
+   * @generated from field: bool has_host_names = 4;
+   */
+  hasHostNames: boolean;
+
+  /**
+   * @generated from field: repeated batuta.view.v1.ResourceTable.Row rows = 5;
+   */
+  rows: ResourceTable_Row[];
+};
+
+/**
+ * Describes the message batuta.view.v1.ResourceTable.
+ * Use `create(ResourceTableSchema)` to create a new message.
+ */
+export const ResourceTableSchema: GenMessage<ResourceTable> = /*@__PURE__*/
+  messageDesc(file_batuta_lists, 9);
+
+/**
+ * @generated from message batuta.view.v1.ResourceTable.Row
+ */
+export type ResourceTable_Row = Message<"batuta.view.v1.ResourceTable.Row"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * The version, a cell for each column, and in a wide table the phase, the owner, the time of
+   * creation and the labels.
+   *
+   * @generated from field: repeated string cells = 2;
+   */
+  cells: string[];
+
+  /**
+   * @generated from field: string host_name = 3;
+   */
+  hostName: string;
+};
+
+/**
+ * Describes the message batuta.view.v1.ResourceTable.Row.
+ * Use `create(ResourceTable_RowSchema)` to create a new message.
+ */
+export const ResourceTable_RowSchema: GenMessage<ResourceTable_Row> = /*@__PURE__*/
+  messageDesc(file_batuta_lists, 9, 0);
+
+/**
  * Answers what the lists of `batuta ctl` print, each in one call. A caller gets the rows of the
  * resources that it may list. Selectors are written as for `ctl get -l`: "a=b,!c".
  *
@@ -636,6 +762,16 @@ export const ListService: GenService<{
     methodKind: "unary";
     input: typeof ListPatchesRequestSchema;
     output: typeof PatchListSchema;
+  },
+  /**
+   * The columns of any resource type, with up to 500 rows in each reply.
+   *
+   * @generated from rpc batuta.view.v1.ListService.ListTable
+   */
+  listTable: {
+    methodKind: "server_streaming";
+    input: typeof ListTableRequestSchema;
+    output: typeof ResourceTableSchema;
   },
   /**
    * Only the holds of the warnings.
