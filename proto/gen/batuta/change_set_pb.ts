@@ -22,7 +22,10 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/change_set.proto.
  */
 export const file_batuta_change_set: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvY2hhbmdlX3NldC5wcm90bxIGYmF0dXRhIpACCgpSdW5SZXF1ZXN0EicKBXNjYWxlGAEgASgLMhYuYmF0dXRhLlNjYWxlT3BlcmF0aW9uSAASKwoHdXBncmFkZRgCIAEoCzIYLmJhdHV0YS5VcGdyYWRlT3BlcmF0aW9uSAASKQoGcmV2ZXJ0GAMgASgLMhcuYmF0dXRhLlJldmVydE9wZXJhdGlvbkgAEisKB3JvbGxvdXQYByABKAsyGC5iYXR1dGEuUm9sbG91dE9wZXJhdGlvbkgAEg8KB2RyeV9ydW4YBCABKAgSEwoLZmluZ2VycHJpbnQYBSABKAkSFAoMYWNjZXB0X3Jpc2tzGAYgAygJEgsKA25vdxgIIAEoCEILCglvcGVyYXRpb24ipgIKDlNjYWxlT3BlcmF0aW9uEg8KB2NsdXN0ZXIYASABKAkSCwoDc2V0GAIgASgJEhsKDmNvbnRyb2xfcGxhbmVzGAMgASgNSACIAQESFAoHd29ya2VycxgEIAEoDUgBiAEBEhAKCHNlbGVjdG9yGAUgASgJEgsKA2FkZBgGIAMoCRIOCgZyZW1vdmUYByADKAkSDAoEbW92ZRgIIAMoCRISCgpjcmVhdGVfc2V0GAkgASgIEhUKDW1hY2hpbmVfY2xhc3MYCiABKAkSEAoIdGFrZV9hbGwYCyABKAgSGQoMYXV0b3NjYWxlX2J5GAwgASgRSAKIAQFCEQoPX2NvbnRyb2xfcGxhbmVzQgoKCF93b3JrZXJzQg8KDV9hdXRvc2NhbGVfYnkiewoQVXBncmFkZU9wZXJhdGlvbhIPCgdjbHVzdGVyGAEgASgJEg0KBXRhbG9zGAIgASgJEhIKCmt1YmVybmV0ZXMYAyABKAkSDQoFYWJvcnQYBCABKAgSDQoFcmV0cnkYBSABKAgSFQoNcmVib290X2FueXdheRgGIAEoCCIhCg9SZXZlcnRPcGVyYXRpb24SDgoGY2hhbmdlGAEgASgEIsABChBSb2xsb3V0T3BlcmF0aW9uEgwKBHZlcmIYASABKAkSDgoGdGFyZ2V0GAIgASgJEhAKCHNlbGVjdG9yGAMgASgJEgsKA2FsbBgEIAEoCBIOCgZyZWFzb24YBSABKAkSKQoFdW50aWwYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBmV4Y2VwdBgHIAMoCRILCgNub3cYCCABKAgSFwoPYWNjZXB0X2Rvd250aW1lGBQgAygJIh8KC093bmVyc1JlcGx5EhAKCHdhcm5pbmdzGAEgAygJIlsKC1BsYW5SZXF1ZXN0EicKB2NoYW5nZXMYASADKAsyFi5iYXR1dGEudmlldy52MS5DaGFuZ2USCwoDbm93GAIgASgIEhYKDmNvbXBhcmVzX2ZpbGVzGAMgASgIIuQBCgpDaGFuZ2VQbGFuEi0KB3ByZXZpZXcYASABKAsyHC5iYXR1dGEudmlldy52MS5QcmV2aWV3UmVwbHkSKgoJcmVzb3VyY2VzGAIgAygLMhcuYmF0dXRhLlBsYW5uZWRSZXNvdXJjZRI0Cglob3N0bmFtZXMYAyADKAsyIS5iYXR1dGEuQ2hhbmdlUGxhbi5Ib3N0bmFtZXNFbnRyeRITCgtmaW5nZXJwcmludBgEIAEoCRowCg5Ib3N0bmFtZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBImMKD1BsYW5uZWRSZXNvdXJjZRIgCgNyZWYYASABKAsyEy5iYXR1dGEudmlldy52MS5SZWYSDwoHb3V0Y29tZRgCIAEoCRIMCgRkaWZmGAMgASgJEg8KB21hbmFnZXIYBCABKAkiYgoTQXBwbHlDaGFuZ2VzUmVxdWVzdBInCgdjaGFuZ2VzGAEgAygLMhYuYmF0dXRhLnZpZXcudjEuQ2hhbmdlEg0KBWZvcmNlGAIgASgIEhMKC2ZpbmdlcnByaW50GAMgASgJIpkBChFBcHBseUNoYW5nZXNSZXBseRIgCgRwbGFuGAEgASgLMhIuYmF0dXRhLkNoYW5nZVBsYW4SDwoHd3JpdHRlbhgCIAMoDRIoCgdmYWlsdXJlGAMgASgLMhcuYmF0dXRhLnZpZXcudjEuUHJvYmxlbRInCgdjaGFuZ2VzGAQgAygLMhYuYmF0dXRhLnZpZXcudjEuQ2hhbmdlMu4BChBDaGFuZ2VTZXRTZXJ2aWNlEi8KBFBsYW4SEy5iYXR1dGEuUGxhblJlcXVlc3QaEi5iYXR1dGEuQ2hhbmdlUGxhbhI/CgVBcHBseRIbLmJhdHV0YS5BcHBseUNoYW5nZXNSZXF1ZXN0GhkuYmF0dXRhLkFwcGx5Q2hhbmdlc1JlcGx5EjIKBk93bmVycxITLmJhdHV0YS5QbGFuUmVxdWVzdBoTLmJhdHV0YS5Pd25lcnNSZXBseRI0CgNSdW4SEi5iYXR1dGEuUnVuUmVxdWVzdBoZLmJhdHV0YS5BcHBseUNoYW5nZXNSZXBseWIGcHJvdG8z", [file_batuta_preview, file_batuta_view, file_google_protobuf_timestamp]);
+  fileDesc(
+    "ChdiYXR1dGEvY2hhbmdlX3NldC5wcm90bxIGYmF0dXRhIqkCCgpSdW5SZXF1ZXN0EicKBXNjYWxlGAEgASgLMhYuYmF0dXRhLlNjYWxlT3BlcmF0aW9uSAASKwoHdXBncmFkZRgCIAEoCzIYLmJhdHV0YS5VcGdyYWRlT3BlcmF0aW9uSAASKQoGcmV2ZXJ0GAMgASgLMhcuYmF0dXRhLlJldmVydE9wZXJhdGlvbkgAEisKB3JvbGxvdXQYByABKAsyGC5iYXR1dGEuUm9sbG91dE9wZXJhdGlvbkgAEg8KB2RyeV9ydW4YBCABKAgSEwoLZmluZ2VycHJpbnQYBSABKAkSFAoMYWNjZXB0X3Jpc2tzGAYgAygJEgsKA25vdxgIIAEoCBIXCg9hY2NlcHRfZG93bnRpbWUYCSADKAlCCwoJb3BlcmF0aW9uIqYCCg5TY2FsZU9wZXJhdGlvbhIPCgdjbHVzdGVyGAEgASgJEgsKA3NldBgCIAEoCRIbCg5jb250cm9sX3BsYW5lcxgDIAEoDUgAiAEBEhQKB3dvcmtlcnMYBCABKA1IAYgBARIQCghzZWxlY3RvchgFIAEoCRILCgNhZGQYBiADKAkSDgoGcmVtb3ZlGAcgAygJEgwKBG1vdmUYCCADKAkSEgoKY3JlYXRlX3NldBgJIAEoCBIVCg1tYWNoaW5lX2NsYXNzGAogASgJEhAKCHRha2VfYWxsGAsgASgIEhkKDGF1dG9zY2FsZV9ieRgMIAEoEUgCiAEBQhEKD19jb250cm9sX3BsYW5lc0IKCghfd29ya2Vyc0IPCg1fYXV0b3NjYWxlX2J5InsKEFVwZ3JhZGVPcGVyYXRpb24SDwoHY2x1c3RlchgBIAEoCRINCgV0YWxvcxgCIAEoCRISCgprdWJlcm5ldGVzGAMgASgJEg0KBWFib3J0GAQgASgIEg0KBXJldHJ5GAUgASgIEhUKDXJlYm9vdF9hbnl3YXkYBiABKAgiIQoPUmV2ZXJ0T3BlcmF0aW9uEg4KBmNoYW5nZRgBIAEoBCLAAQoQUm9sbG91dE9wZXJhdGlvbhIMCgR2ZXJiGAEgASgJEg4KBnRhcmdldBgCIAEoCRIQCghzZWxlY3RvchgDIAEoCRILCgNhbGwYBCABKAgSDgoGcmVhc29uGAUgASgJEikKBXVudGlsGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZleGNlcHQYByADKAkSCwoDbm93GAggASgIEhcKD2FjY2VwdF9kb3dudGltZRgUIAMoCSIfCgtPd25lcnNSZXBseRIQCgh3YXJuaW5ncxgBIAMoCSJ0CgtQbGFuUmVxdWVzdBInCgdjaGFuZ2VzGAEgAygLMhYuYmF0dXRhLnZpZXcudjEuQ2hhbmdlEgsKA25vdxgCIAEoCBIWCg5jb21wYXJlc19maWxlcxgDIAEoCBIXCg9hY2NlcHRfZG93bnRpbWUYBCADKAki5AEKCkNoYW5nZVBsYW4SLQoHcHJldmlldxgBIAEoCzIcLmJhdHV0YS52aWV3LnYxLlByZXZpZXdSZXBseRIqCglyZXNvdXJjZXMYAiADKAsyFy5iYXR1dGEuUGxhbm5lZFJlc291cmNlEjQKCWhvc3RuYW1lcxgDIAMoCzIhLmJhdHV0YS5DaGFuZ2VQbGFuLkhvc3RuYW1lc0VudHJ5EhMKC2ZpbmdlcnByaW50GAQgASgJGjAKDkhvc3RuYW1lc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiYwoPUGxhbm5lZFJlc291cmNlEiAKA3JlZhgBIAEoCzITLmJhdHV0YS52aWV3LnYxLlJlZhIPCgdvdXRjb21lGAIgASgJEgwKBGRpZmYYAyABKAkSDwoHbWFuYWdlchgEIAEoCSJiChNBcHBseUNoYW5nZXNSZXF1ZXN0EicKB2NoYW5nZXMYASADKAsyFi5iYXR1dGEudmlldy52MS5DaGFuZ2USDQoFZm9yY2UYAiABKAgSEwoLZmluZ2VycHJpbnQYAyABKAkimQEKEUFwcGx5Q2hhbmdlc1JlcGx5EiAKBHBsYW4YASABKAsyEi5iYXR1dGEuQ2hhbmdlUGxhbhIPCgd3cml0dGVuGAIgAygNEigKB2ZhaWx1cmUYAyABKAsyFy5iYXR1dGEudmlldy52MS5Qcm9ibGVtEicKB2NoYW5nZXMYBCADKAsyFi5iYXR1dGEudmlldy52MS5DaGFuZ2Uy7gEKEENoYW5nZVNldFNlcnZpY2USLwoEUGxhbhITLmJhdHV0YS5QbGFuUmVxdWVzdBoSLmJhdHV0YS5DaGFuZ2VQbGFuEj8KBUFwcGx5EhsuYmF0dXRhLkFwcGx5Q2hhbmdlc1JlcXVlc3QaGS5iYXR1dGEuQXBwbHlDaGFuZ2VzUmVwbHkSMgoGT3duZXJzEhMuYmF0dXRhLlBsYW5SZXF1ZXN0GhMuYmF0dXRhLk93bmVyc1JlcGx5EjQKA1J1bhISLmJhdHV0YS5SdW5SZXF1ZXN0GhkuYmF0dXRhLkFwcGx5Q2hhbmdlc1JlcGx5YgZwcm90bzM",
+    [file_batuta_preview, file_batuta_view, file_google_protobuf_timestamp],
+  );
 
 /**
  * @generated from message batuta.RunRequest
@@ -84,6 +87,11 @@ export type RunRequest = Message<"batuta.RunRequest"> & {
    * @generated from field: bool now = 8;
    */
   now: boolean;
+
+  /**
+   * @generated from field: repeated string accept_downtime = 9;
+   */
+  acceptDowntime: string[];
 };
 
 /**
@@ -383,6 +391,14 @@ export type PlanRequest = Message<"batuta.PlanRequest"> & {
    * @generated from field: bool compares_files = 3;
    */
   comparesFiles: boolean;
+
+  /**
+   * Predicts the drains for a client that then accepts the downtime of these workloads, and refuses
+   * a name that the cluster does not have. It accepts nothing.
+   *
+   * @generated from field: repeated string accept_downtime = 4;
+   */
+  acceptDowntime: string[];
 };
 
 /**
@@ -568,7 +584,7 @@ export const ChangeSetService: GenService<{
     methodKind: "unary";
     input: typeof PlanRequestSchema;
     output: typeof ChangePlanSchema;
-  },
+  };
   /**
    * Plans the changes, and writes them only if the plan has no problems.
    *
@@ -578,7 +594,7 @@ export const ChangeSetService: GenService<{
     methodKind: "unary";
     input: typeof ApplyChangesRequestSchema;
     output: typeof ApplyChangesReplySchema;
-  },
+  };
   /**
    * Finds the automation that owns the fields that the changes touch. Validates and writes nothing.
    *
@@ -588,7 +604,7 @@ export const ChangeSetService: GenService<{
     methodKind: "unary";
     input: typeof PlanRequestSchema;
     output: typeof OwnersReplySchema;
-  },
+  };
   /**
    * Computes the changes of an operation from the current state, and plans or applies them.
    *
@@ -598,7 +614,6 @@ export const ChangeSetService: GenService<{
     methodKind: "unary";
     input: typeof RunRequestSchema;
     output: typeof ApplyChangesReplySchema;
-  },
+  };
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_change_set, 0);
-

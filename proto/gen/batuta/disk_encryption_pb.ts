@@ -16,7 +16,9 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/disk_encryption.proto.
  */
 export const file_batuta_disk_encryption: GenFile = /*@__PURE__*/
-  fileDesc("ChxiYXR1dGEvZGlza19lbmNyeXB0aW9uLnByb3RvEgZiYXR1dGEiKAoVR2V0UmVjb3ZlcnlLZXlSZXF1ZXN0Eg8KB2NsdXN0ZXIYASABKAkiKwoTR2V0UmVjb3ZlcnlLZXlSZXBseRIUCgxyZWNvdmVyeV9rZXkYASABKAkiIAoOS01TUm9vdEtleVNwZWMSDgoGc2VjcmV0GAEgASgMInAKDUtNU1N0YXR1c1NwZWMSEAoIZW5kcG9pbnQYASABKAkSDwoHcHJvYmxlbRgCIAEoCRIeChZhc3N1bWVfaW5zdGFsbGVyX2pvaW5zGAMgASgIEhwKFG5lZWRzX3BsYWludGV4dF9qb2luGAQgASgIIjUKEkNsdXN0ZXJEaXNrS2V5U3BlYxIOCgZrZXlfaWQYASABKAkSDwoHZGVsZXRlZBgCIAEoCCIlChJEZWxldGVkRGlza0tleVNwZWMSDwoHY2x1c3RlchgBIAEoCSIuCg5LTVNSZWZ1c2FsU3BlYxIOCgZyZWFzb24YASABKAkSDAoEYm9vdBgCIAEoCTJlChVEaXNrRW5jcnlwdGlvblNlcnZpY2USTAoOR2V0UmVjb3ZlcnlLZXkSHS5iYXR1dGEuR2V0UmVjb3ZlcnlLZXlSZXF1ZXN0GhsuYmF0dXRhLkdldFJlY292ZXJ5S2V5UmVwbHliBnByb3RvMw");
+  fileDesc(
+    "ChxiYXR1dGEvZGlza19lbmNyeXB0aW9uLnByb3RvEgZiYXR1dGEiKAoVR2V0UmVjb3ZlcnlLZXlSZXF1ZXN0Eg8KB2NsdXN0ZXIYASABKAkiKwoTR2V0UmVjb3ZlcnlLZXlSZXBseRIUCgxyZWNvdmVyeV9rZXkYASABKAkiIAoOS01TUm9vdEtleVNwZWMSDgoGc2VjcmV0GAEgASgMInAKDUtNU1N0YXR1c1NwZWMSEAoIZW5kcG9pbnQYASABKAkSDwoHcHJvYmxlbRgCIAEoCRIeChZhc3N1bWVfaW5zdGFsbGVyX2pvaW5zGAMgASgIEhwKFG5lZWRzX3BsYWludGV4dF9qb2luGAQgASgIIjUKEkNsdXN0ZXJEaXNrS2V5U3BlYxIOCgZrZXlfaWQYASABKAkSDwoHZGVsZXRlZBgCIAEoCCIlChJEZWxldGVkRGlza0tleVNwZWMSDwoHY2x1c3RlchgBIAEoCSI6ChBSZWxlYXNlZERpc2tTcGVjEg8KB2NsdXN0ZXIYASABKAkSFQoNbGF0ZXJfa2V5X2lkcxgCIAMoCSIuCg5LTVNSZWZ1c2FsU3BlYxIOCgZyZWFzb24YASABKAkSDAoEYm9vdBgCIAEoCTJlChVEaXNrRW5jcnlwdGlvblNlcnZpY2USTAoOR2V0UmVjb3ZlcnlLZXkSHS5iYXR1dGEuR2V0UmVjb3ZlcnlLZXlSZXF1ZXN0GhsuYmF0dXRhLkdldFJlY292ZXJ5S2V5UmVwbHliBnByb3RvMw",
+  );
 
 /**
  * @generated from message batuta.GetRecoveryKeyRequest
@@ -161,6 +163,32 @@ export const DeletedDiskKeySpecSchema: GenMessage<DeletedDiskKeySpec> = /*@__PUR
   messageDesc(file_batuta_disk_encryption, 5);
 
 /**
+ * Keeps the disks locked that a machine had when it was released.
+ *
+ * @generated from message batuta.ReleasedDiskSpec
+ */
+export type ReleasedDiskSpec = Message<"batuta.ReleasedDiskSpec"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * The keys of the clusters in which the machine has used the KMS since. They stay usable.
+   *
+   * @generated from field: repeated string later_key_ids = 2;
+   */
+  laterKeyIds: string[];
+};
+
+/**
+ * Describes the message batuta.ReleasedDiskSpec.
+ * Use `create(ReleasedDiskSpecSchema)` to create a new message.
+ */
+export const ReleasedDiskSpecSchema: GenMessage<ReleasedDiskSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_disk_encryption, 6);
+
+/**
  * The last call that the KMS refused to a machine.
  *
  * @generated from message batuta.KMSRefusalSpec
@@ -184,7 +212,7 @@ export type KMSRefusalSpec = Message<"batuta.KMSRefusalSpec"> & {
  * Use `create(KMSRefusalSpecSchema)` to create a new message.
  */
 export const KMSRefusalSpecSchema: GenMessage<KMSRefusalSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_disk_encryption, 6);
+  messageDesc(file_batuta_disk_encryption, 7);
 
 /**
  * Needs the role Admin on the server. Every answered call is audited.
@@ -201,7 +229,6 @@ export const DiskEncryptionService: GenService<{
     methodKind: "unary";
     input: typeof GetRecoveryKeyRequestSchema;
     output: typeof GetRecoveryKeyReplySchema;
-  },
+  };
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_disk_encryption, 0);
-
