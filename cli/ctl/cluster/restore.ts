@@ -4,11 +4,14 @@
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import { sh, shellWord } from "../../../lib/base/shell.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import type { EtcdBackupSpec } from "../../../proto/gen/omni/specs_pb.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { findResource, putResource } from "../../../lib/cosi/typed.ts";
 import {
   type EtcdRecoveryAnswer,
   type EtcdRecoverySpec,
+  type EtcdRecoveryStatusSpec,
   EtcdRecoveryStatusSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/recovery_pb.ts";
 import {
@@ -118,13 +121,32 @@ async function findLatest(state: State, cluster: string): Promise<string> {
       `Cannot tell which backup is the latest: ${oneLine(listError)}; name one from "${list}"`,
     );
   }
-  const latest = backups.find(({ isSafetyCopy }) => !isSafetyCopy);
+  const latest = withoutReplaced(backups, run).find(({ isSafetyCopy }) => !isSafetyCopy);
   if (latest !== undefined) return latest.snapshot;
   throw new CodedError(
     "notFound",
     backups.length === 0
       ? `Cluster "${cluster}" has no backup "${LATEST}": see "${list}"`
-      : `Cluster "${cluster}" has only safety copies, whose data may be damaged: name one from "${list}"`,
+      : `Cluster "${cluster}" has only safety copies and data that a restore has replaced, which may be damaged: name one from "${list}"`,
+  );
+}
+
+/** Leaves out the backups of the data that the last restore has replaced. The newest comes first. */
+function withoutReplaced(
+  backups: readonly EtcdBackupSpec[],
+  run: EtcdRecoveryStatusSpec | undefined,
+): readonly EtcdBackupSpec[] {
+  if (run === undefined || run.phase !== Phase.DONE && !isRestoring(run.phase)) return backups;
+  // A recovery keeps the present data.
+  if (run.snapshot === run.saved) return backups;
+  const timeOf = (name: string): number =>
+    instantMs(backups.find(({ snapshot }) => snapshot === name)?.createdAt);
+  const [fromMs, toMs] = [
+    timeOf(run.snapshot),
+    Math.max(instantMs(run.started), timeOf(run.saved)),
+  ];
+  return backups.filter(({ createdAt }) =>
+    instantMs(createdAt) <= fromMs || instantMs(createdAt) > toMs
   );
 }
 

@@ -98,7 +98,7 @@ function runsWithoutReachable(seen: readonly SurveyedMachine[]): boolean {
 
 function findProblems(
   { metadata }: Resource<typeof Cluster>,
-  { snapshot, source, without, restart, namesButtons }: EtcdRecoverySpec,
+  { snapshot, source, without, restart, isLatest, namesButtons }: EtcdRecoverySpec,
   { seen, isBootstrapped, storeError, run }: RequestFacts,
   holders: readonly SurveyedMachine[],
 ): string[] {
@@ -110,6 +110,8 @@ function findProblems(
   );
   const hasQuorum = seen.some(isVoting);
   const advice = restoreAdviceOf({ namesButtons });
+  // The client may have missed the end of its restore, or the data may be damaged again.
+  const finished = run?.phase === Phase.DONE && hasQuorum && !restart ? run : undefined;
   return [
     storeError,
     whyNoRestore(seen),
@@ -130,11 +132,12 @@ function findProblems(
     `etcd still runs on ${
       idsOf(away)
     }, and wiped machines would join it again: power those control planes off`,
-    // The client may have missed the end of its restore, or the data may be damaged again.
-    run?.phase === Phase.DONE && snapshot !== "" && snapshot === run.snapshot && hasQuorum &&
-    !restart &&
+    snapshot !== "" && snapshot === finished?.snapshot &&
     `the restore from ${snapshot} has finished, and etcd runs; to restore it once more, and lose ` +
       `what was written since, ${advice.restart}`,
+    isLatest && finished?.isLatest && snapshot !== finished.snapshot &&
+    `the restore of the latest backup, ${finished.snapshot}, has finished, and etcd runs; to ` +
+      `restore the newer ${snapshot}, name it, or ${advice.restart}`,
     snapshot === "" && hasQuorum &&
     "etcd has its quorum and needs no recovery: replace a broken machine, or restore a backup",
     (snapshot === "" || source !== "") && holders.length === 0 &&

@@ -3,7 +3,7 @@
 
 /** A repeated `backup restore latest` never brings back the data that it has replaced. @module */
 
-import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, fail, match, strictEqual } from "node:assert/strict";
 import { EtcdRecoveryStatusSpec_Phase as Phase } from "../../../proto/gen/batuta/recovery_pb.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
@@ -56,7 +56,30 @@ Deno.test("a restore whose client has missed its end is not repeated", async () 
   await using _ = fixture;
   await interruptIn(fixture, Phase.DONE);
   match(await fixture.refused(RESTORE), /has finished.*--restart/);
+  await fixture.wait(1);
+  await fixture.ctl("backup create one");
+  const newer = fixture.world.etcdBackups.at(-1)?.name;
+  match(await fixture.refused(RESTORE), new RegExp(`has finished.*${newer}.*--restart`));
   deepStrictEqual([fixture.world.etcd.content, wipes], [CONTENT.good, ["cp-1"]]);
+  for (const line of [`backup restore one ${newer}`, `${RESTORE} --restart`]) {
+    match(await fixture.ctl(`${line} --dry-run`), new RegExp(`start etcd from ${newer}`));
+  }
+});
+
+Deno.test("a backup of the data that a restore has replaced is not the latest", async () => {
+  const [fixture] = await startIncident();
+  await using _ = fixture;
+  const { world } = fixture;
+  const [kept = fail("no backup")] = world.etcdBackups;
+  const good = kept.name;
+  await fixture.ctl("backup create one");
+  // As under a longer retention.
+  world.etcdBackups = [...new Set([kept, ...world.etcdBackups])];
+  await fixture.restartServer();
+  await fixture.wait(1);
+  await fixture.ctl(`backup restore one ${good}`);
+  await fixture.ctl(`${RESTORE} --restart`);
+  strictEqual(fixture.world.etcd.content, CONTENT.good);
 });
 
 Deno.test("--restart starts a running restore again, from the same backup", async () => {
