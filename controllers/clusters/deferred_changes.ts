@@ -40,9 +40,9 @@ import {
   DeferredChangeSet,
   MachineReservation,
 } from "../../resources/cluster/deferred_changes.ts";
-import { TEMPLATE_TYPES, typeOf } from "../../resources/templates/existing.ts";
+import { keyOf, TEMPLATE_TYPES, typeOf } from "../../resources/templates/existing.ts";
 import { deletionOf } from "../../resources/templates/template_change.ts";
-import type { ChangePort } from "../shared/change_port.ts";
+import type { Actor, ChangePort } from "../shared/change_port.ts";
 
 /** Only the deletions of sets and nodes wake the controller, and any other is short. */
 const POLL_MS = 5_000;
@@ -73,11 +73,18 @@ async function presenceOf(reader: Reader<ResourceType>, ref: Ref): Promise<Prese
   return stored.phase === "running" && set?.phase === "running" ? "running" : "leaving";
 }
 
-/** Whether a deletion still has a target. Its ID may belong to another cluster by now. */
-async function canDelete(reader: Reader<ResourceType>, ref: Ref, cluster: string) {
+/** Whether a deletion still has its target, unedited. Its ID may belong to another cluster by now. */
+async function canDelete(
+  reader: Reader<ResourceType>,
+  { change, version }: Entry,
+  cluster: string,
+): Promise<boolean> {
+  const ref = change?.ref;
+  if (ref === undefined) return false;
   if (!TEMPLATE_TYPES.some(({ type }) => type === ref.type)) return true;
   const stored = await findMetadata(reader, ref);
-  return stored !== undefined && (stored.labels[LABEL_CLUSTER] ?? cluster) === cluster;
+  return stored !== undefined && (stored.labels[LABEL_CLUSTER] ?? cluster) === cluster &&
+    [0, stored.version].includes(Number(version));
 }
 
 /** A disconnected machine that is released is not wiped, so it cannot take another role. */
@@ -99,7 +106,7 @@ async function observe(
   const leaving = after.filter((_, index) => presences[index] === "leaving");
   // A resource that runs again was kept by a canceled removal, or was created by somebody else.
   const isDropped = created === undefined
-    ? presences.includes("running") || !change?.ref || !await canDelete(reader, change.ref, cluster)
+    ? presences.includes("running") || !await canDelete(reader, entry, cluster)
     : await presenceOf(reader, created) === "running" || await leavesUnwiped(reader, created);
   const verdict = isDropped ? "dropped" : leaving.length > 0 ? "waits" : "due";
   return { entry, created, verdict, leaving };
@@ -118,14 +125,20 @@ function describeWait(waiting: readonly Observed[]): Reason | undefined {
   );
 }
 
-/** The action is one change set: the changes that are due, and the list of those that remain. */
+/** One change set: the due changes that have waited for the same resources, and the list of the rest. */
+interface Step {
+  readonly after: ReadonlySet<string>;
+  readonly changes: readonly Change[];
+}
+
+/** The action lists the steps that could come next. They would not wait for each other either. */
 function planDeferredChanges(
   { metadata, spec }: Resource<typeof DeferredChangeSet>,
   { cluster, observed }: {
     readonly cluster: Resource<typeof Cluster> | undefined;
     readonly observed: readonly Observed[];
   },
-): PlanMany<typeof MachineReservation, readonly Change[]> {
+): PlanMany<typeof MachineReservation, readonly Step[]> {
   if (cluster === undefined) return wait(ClusterReason.ParentNotFound("cluster", metadata.id));
   if (cluster.metadata.phase !== "running") {
     return wait(ClusterReason.ParentBeingDeleted("cluster"));
@@ -141,13 +154,43 @@ function planDeferredChanges(
   if (reason !== undefined && waiting.length === observed.length) {
     return { ...write, waiting: reason };
   }
-  const entries = waiting.map(({ entry, leaving }) =>
-    create(EntrySchema, { ...entry, after: leaving })
-  );
-  const resource = draftOf(DeferredChangeSet, metadata, { spec: { ...spec, entries } });
-  const rest = entries.length === 0 ? deletionOf(metadata) : { verb: "update" as const, resource };
-  const due = observed.flatMap(({ entry, verdict }) => verdict === "due" && entry.change || []);
-  return { ...write, action: [...due, changeMessageOf(rest)] };
+  const stepOf = (due: readonly Observed[]): Step => {
+    const entries = observed.filter((each) => each.verdict !== "dropped" && !due.includes(each))
+      .map(({ entry, leaving, verdict }) =>
+        verdict === "due" ? entry : create(EntrySchema, { ...entry, after: leaving })
+      );
+    const resource = draftOf(DeferredChangeSet, metadata, { spec: { ...spec, entries } });
+    const rest = entries.length > 0 ? { verb: "update" as const, resource } : deletionOf(metadata);
+    return {
+      after: new Set(due[0]?.entry.after.map(keyOf)),
+      changes: [...due.flatMap(({ entry }) => entry.change ?? []), changeMessageOf(rest)],
+    };
+  };
+  const due = observed.filter(({ verdict }) => verdict === "due");
+  if (due.length === 0 || due.length + waiting.length < observed.length) {
+    return { ...write, action: [stepOf([])] };
+  }
+  const groups = Map.groupBy(due, ({ entry }) => entry.after.map(keyOf).sort().join());
+  const steps = [...groups.values()].map(stepOf);
+  return { ...write, action: steps.sort((a, b) => a.after.size - b.after.size) };
+}
+
+/** Returns why the changes are refused, if they are. */
+async function tryStep(
+  port: Pick<ChangePort, "apply">,
+  { changes }: Step,
+  actor: Actor,
+): Promise<string | undefined> {
+  try {
+    const { plan, failure } = await port.apply(changes, actor);
+    const hasRisks = unacknowledgedOf(plan?.preview).length > 0;
+    const refusal = plan?.preview?.problems[0] ?? (hasRisks ? failure : undefined);
+    if (refusal === undefined && failure) throw new CodedError("aborted", failure.text);
+    return refusal?.text;
+  } catch (error) {
+    if (codeOf(error) !== "permissionDenied") throw error;
+    return formatError(error);
+  }
 }
 
 export function deferredChangesController(
@@ -168,16 +211,20 @@ export function deferredChangesController(
       observed: await Promise.all(spec.entries.map((entry) => observe(reader, entry, metadata.id))),
     }),
     plan: planDeferredChanges,
-    act: async ({ spec }, due, { signal }) => {
+    act: async ({ spec }, steps, { signal }) => {
       const actor = { account: spec.runAs, purpose: "template sync", signal };
-      const { plan, failure } = await changes.apply(due, actor).catch((error) => {
-        if (codeOf(error) !== "permissionDenied") throw error;
-        throw new BlockedError(ClusterReason.SyncRefused(formatError(error)));
-      });
-      const hasRisks = unacknowledgedOf(plan?.preview).length > 0;
-      const refusal = plan?.preview?.problems[0] ?? (hasRisks ? failure : undefined);
-      if (refusal !== undefined) throw new BlockedError(ClusterReason.SyncRefused(refusal.text));
-      if (failure !== undefined) throw new CodedError("aborted", failure.text);
+      const refused = new Map<Step, string>();
+      for (const step of steps) {
+        // A change that has waited for more may rely on the refused one, as a node does on its set.
+        if (refused.keys().some(({ after }) => after.size > 0 && after.isSubsetOf(step.after))) {
+          continue;
+        }
+        const refusal = await tryStep(changes, step, actor);
+        // The written list causes the next reconcile.
+        if (refusal === undefined) return;
+        refused.set(step, refusal);
+      }
+      throw new BlockedError(ClusterReason.SyncRefused([...refused.values()][0] ?? ""));
     },
   });
 }

@@ -4,6 +4,7 @@
 
 import type { Metadata } from "../../lib/cosi/resource.ts";
 import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
+import { keyOf } from "./existing.ts";
 import type { Location } from "./faults.ts";
 
 /** One write of a sync. */
@@ -23,4 +24,10 @@ export interface DeferredChange extends TemplateChange {
 /** The write that deletes a resource. */
 export function deletionOf(metadata: Metadata): TemplateChange {
   return { verb: "delete", resource: { metadata, protoSpec: new Uint8Array(), yamlSpec: "" } };
+}
+
+/** The deletions that deferred changes wait for, and then those changes, to plan them in advance. */
+export function withAwaitedDeletions(deferred: readonly DeferredChange[]): TemplateChange[] {
+  const awaited = new Map(deferred.flatMap(({ after }) => after).map((one) => [keyOf(one), one]));
+  return [...awaited.values().map(deletionOf), ...deferred];
 }

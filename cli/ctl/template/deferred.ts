@@ -15,6 +15,7 @@ import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 import type { ChangeSet } from "../../../resources/templates/change_set.ts";
+import { withAwaitedDeletions } from "../../../resources/templates/template_change.ts";
 import { DeferredChangeSet } from "../../../resources/cluster/deferred_changes.ts";
 import type { Server } from "../answers.ts";
 import { acrossRestarts } from "../live_view.ts";
@@ -33,6 +34,7 @@ export async function storeDeferred(
   const entries = deferred.map((each) => ({
     change: changeMessageOf(each),
     after: each.after.map((ref) => refOf(ref, ref.id)),
+    version: BigInt(each.verb === "delete" ? each.resource.metadata.version : 0),
   }));
   const metadata = newMetadata(DeferredChangeSet, cluster);
   return [applyChange(draftOf(DeferredChangeSet, metadata, { spec: { entries } }))];
@@ -50,10 +52,10 @@ export async function addDeferredEffects(
 ): Promise<void> {
   const deferred = sets.flatMap(({ deferred }) => deferred);
   if (deferred.length === 0 || plan.preview?.problems.length !== 0) return;
-  const first = [...changes, ...sets.flatMap(({ waitsFor }) => waitsFor).map(deleteChange)];
-  const whole = await planChanges(channel, [...first, ...deferred.map(changeMessageOf)]);
+  const later = withAwaitedDeletions(deferred);
+  const whole = await planChanges(channel, [...changes, ...later.map(changeMessageOf)]);
   for (const problem of whole.preview?.problems ?? []) {
-    const source = deferred[problem.change - first.length]?.source;
+    const source = later[problem.change - changes.length]?.source;
     const text = source ? `${source.file}:${source.line}: ${problem.text}` : problem.text;
     plan.preview.problems.push({ ...problem, text });
   }

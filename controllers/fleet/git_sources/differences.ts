@@ -31,7 +31,10 @@ import { NotificationSilence } from "../../../resources/notifications/notificati
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import type { Decompress } from "../../../resources/yaml_spec.ts";
 import { planDeletion, planSync } from "../../../resources/templates/change_set.ts";
-import type { TemplateChange } from "../../../resources/templates/template_change.ts";
+import type {
+  DeferredChange,
+  TemplateChange,
+} from "../../../resources/templates/template_change.ts";
 import {
   type Existing,
   keyOf,
@@ -89,7 +92,7 @@ export interface Difference extends Managed {
   /** A resource that must be gone before the remaining changes can be computed. */
   readonly waitsFor?: Ref | undefined;
   /** The changes that a later sync makes then. */
-  readonly deferred?: readonly TemplateChange[];
+  readonly deferred?: readonly DeferredChange[];
   readonly hold?: Hold | undefined;
 }
 
@@ -251,7 +254,8 @@ export async function findDifferences(
       ? planDeletion(await readExisting(state, { cluster: managed.id }, decompress)).map(unmarked)
       : deletionOf(waitsFor ? undefined : state.peek(refOfManaged(managed))?.metadata);
     const doubt = doubts?.get(keyOf(managed));
-    const deferred = deletionOf(waitsFor && state.peek(refOfManaged(managed))?.metadata);
+    const deferred = deletionOf(waitsFor && state.peek(refOfManaged(managed))?.metadata)
+      .map((change) => ({ ...change, after: [] }));
     found.push({ ...managed, changes, waitsFor, deferred, isRemoved: true, doubt });
   }
   return found;

@@ -4,11 +4,15 @@
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import type { StateView } from "../../../lib/cosi/typed.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
-import type { TemplateChange } from "../../../resources/templates/template_change.ts";
+import {
+  type TemplateChange,
+  withAwaitedDeletions,
+} from "../../../resources/templates/template_change.ts";
 import { type Actor, type ChangePort, MAX_CHANGES } from "../../shared/change_port.ts";
-import type { Difference } from "./differences.ts";
+import { type Difference, type Hold, refusalOf } from "./differences.ts";
 import { findHolds, type Permission } from "./holds.ts";
 
 interface Ports {
@@ -31,6 +35,26 @@ function checkCurrent(state: StateView, changes: readonly TemplateChange[]): voi
     state.peek(metadata)?.metadata.version !== metadata.version
   );
   if (isStale) throw new CodedError("conflict", "A resource changed during the sync");
+}
+
+/** Refuses a role swap before its wipes, if the machines could not join their new sets afterwards. */
+async function refuseDeferred(
+  port: ChangePort,
+  difference: Difference,
+  allowed: readonly TemplateChange[],
+  actor: Actor,
+): Promise<Hold | undefined> {
+  const { deferred = [], file } = difference;
+  const startsSwap = deferred.some(({ resource, after }) =>
+    resource.metadata.type === MachineSetNode.type && after.some(({ phase }) => phase === "running")
+  );
+  if (!startsSwap) return undefined;
+  const later = withAwaitedDeletions(deferred);
+  const { preview } = await port.plan([...allowed, ...later].map(changeMessageOf), actor);
+  const errors = (preview?.problems ?? []).filter(({ change }) => change >= allowed.length).map((
+    { change, text },
+  ) => ({ file, line: 0, ...later[change - allowed.length]?.source, message: text }));
+  return errors.length > 0 ? refusalOf(difference, errors) : undefined;
 }
 
 /** Plans again without the held differences until the rest is valid by itself. */
@@ -61,6 +85,9 @@ export async function reviewDifferences(
     // A commit that replaces a cluster must not delete the old one while the new one is refused.
     const allowDestructive = permission.allowDestructive && !differences.some(({ hold }) => hold);
     const holds = findHolds(open, plan, { ...permission, allowDestructive });
+    for (const [at, each] of plan.preview?.problems.length ? [] : open.entries()) {
+      holds[at] = await refuseDeferred(changes, each, allowed, actor) ?? holds[at];
+    }
     if (!holds.some(Boolean)) return { differences, diffs, allowed, fingerprint: plan.fingerprint };
     differences = differences.map((each) => ({
       ...each,
