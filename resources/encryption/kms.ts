@@ -9,6 +9,7 @@ import {
   KMSRefusalSpecSchema,
   KMSRootKeySpecSchema,
   KMSStatusSpecSchema,
+  ReleasedDiskSpecSchema,
 } from "../../proto/gen/batuta/disk_encryption_pb.ts";
 import { OF_CLUSTER, OF_MACHINE, OF_SERVER } from "../permissions.ts";
 
@@ -83,7 +84,7 @@ export const DeletedDiskKey = defineResource({
 export const ReleasedDisk = defineResource({
   type: "ReleasedDisks.batuta.altlinux.org",
   namespace: "default",
-  schema: DeletedDiskKeySpecSchema,
+  schema: ReleasedDiskSpecSchema,
   writer: "server/join/released_disks.ts",
   access: "hidden",
 });

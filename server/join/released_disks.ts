@@ -2,7 +2,8 @@
 
 /**
  * Keeps the disks of released machines locked. Such a disk still has the cluster's secrets, and its
- * machine may be lost or stolen. No key is deleted, so a readmission or a new membership ends the lock.
+ * machine may be lost or stolen. No key is deleted, so a readmission ends the lock. A new membership
+ * unlocks only the disks of its own cluster, whose secrets the machine gets anyway.
  *
  * @module
  */
@@ -37,12 +38,25 @@ export async function lockIfReleased(state: State, id: string): Promise<void> {
   await putResource(state, ReleasedDisk, { id, spec: { cluster } });
 }
 
-/** The cluster from which a machine was released, while its disks are locked for that. */
-export function releasedFrom(state: StateView, id: string): string | undefined {
-  return peekResource(state, ReleasedDisk, id)?.spec.cluster;
+/** The cluster from which a machine was released, while that locks the disks that this key has sealed. */
+export function releasedFrom(state: StateView, id: string, keyId: string): string | undefined {
+  const lock = peekResource(state, ReleasedDisk, id)?.spec;
+  return lock?.laterKeyIds.includes(keyId) ? undefined : lock?.cluster;
+}
+
+/** Keeps a key usable that a machine has used as a member, also if it is detached later. */
+export async function exemptKey(
+  state: State & StateView,
+  id: string,
+  keyId: string,
+): Promise<void> {
+  const lock = peekResource(state, ReleasedDisk, id)?.spec;
+  if (lock === undefined || lock.laterKeyIds.includes(keyId)) return;
+  const spec = { ...lock, laterKeyIds: [...lock.laterKeyIds, keyId] };
+  await putResource(state, ReleasedDisk, { id, spec });
 }
 
 /** Ends the lock of a machine that a user trusts again. */
 export async function forgetRelease(state: State & StateView, id: string): Promise<void> {
-  if (releasedFrom(state, id) !== undefined) await removeResource(state, ReleasedDisk, id);
+  if (peekResource(state, ReleasedDisk, id)) await removeResource(state, ReleasedDisk, id);
 }

@@ -9,6 +9,7 @@ import { MachineSetNode, NodeForceDestroyRequest } from "../../../resources/clus
 import { ANNOTATION_CLUSTER_DETACH, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineReadmission } from "../../../resources/link/admission.ts";
 import { createTeardownPort } from "../../start/teardown_port.ts";
+import { ClusterDiskKey } from "../../../resources/encryption/kms.ts";
 import { MACHINE, startTestKms } from "./testing.ts";
 
 const DISK_KEY = new Uint8Array(32).fill(7);
@@ -38,7 +39,7 @@ async function remove({ state, client }: Kms, removal: Removal): Promise<() => P
     strictEqual((await client.unseal({ nodeUuid: id, data })).data.toHex(), DISK_KEY.toHex());
 }
 
-Deno.test("a released machine unlocks its disk only after a readmission, or as a member", async () => {
+Deno.test("a released machine unlocks its disk only after a readmission, or back in its cluster", async () => {
   for (const type of [MachineReadmission, ClusterMachine]) {
     await using kms = await startTestKms();
     const unlock = await remove(kms, {});
@@ -57,4 +58,20 @@ Deno.test("a removal without a release, an expired release and a detachment lock
     await (await remove(kms, removal))();
     deepStrictEqual(kms.events.filter(({ type }) => type === "refusal"), []);
   }
+});
+
+Deno.test("a membership of another cluster unlocks only the disks that it seals", async () => {
+  await using kms = await startTestKms();
+  const { state, client } = kms;
+  const unlock = await remove(kms, {});
+  const keyId = "7b1e0c6e-0000-4000-8000-000000000002";
+  await putResource(state, ClusterDiskKey, { id: "two", spec: { keyId } });
+  await putResource(state, ClusterMachine, { id, spec: {}, labels: { [LABEL_CLUSTER]: "two" } });
+  await rejects(unlock(), /released from cluster "one"/);
+  const { data } = await client.seal({ nodeUuid: id, data: DISK_KEY });
+  await rejects(unlock(), /released from cluster "one"/);
+  // As after a detachment.
+  await removeResource(state, ClusterMachine, id);
+  deepStrictEqual((await client.unseal({ nodeUuid: id, data })).data.toHex(), DISK_KEY.toHex());
+  await rejects(unlock(), /released from cluster "one"/);
 });

@@ -44,7 +44,7 @@ import { machineAt } from "../../join/machine_at.ts";
 import { hasReadmission } from "../../join/registered_machine.ts";
 import { isRevoked } from "../../join/revocations.ts";
 import { deletedClusterOf, findClusterKey, keyIdOf } from "./keys.ts";
-import { forgetRelease, releasedFrom } from "../../join/released_disks.ts";
+import { exemptKey, forgetRelease, releasedFrom } from "../../join/released_disks.ts";
 
 export interface KmsOptions {
   readonly state: StateCore;
@@ -98,7 +98,11 @@ export function createKmsService(options: KmsOptions): Service {
     // A quarantined caller may be an impostor, and must not change the real machine's status.
     if (!machine.isQuarantined) await showOutcome(state, machine.id, outcome);
     if ("refusal" in outcome) throw refuse("permissionDenied", outcome.refusal);
-    if (!machine.isQuarantined) await forgetRelease(state, machine.id).catch(ignoreCoded);
+    if (!machine.isQuarantined) {
+      await (hasReadmission(state, machine.id, clock.nowMs())
+        ? forgetRelease(state, machine.id)
+        : exemptKey(state, machine.id, outcome.keyId)).catch(ignoreCoded);
+    }
     const access = { full_method_name: path, key_id: outcome.keyId };
     const details = { management_access: access };
     audit(remoteAddress, { ...about, type: "management_access", details });
@@ -122,7 +126,7 @@ function identify(
 }
 
 function findRefusal(
-  { id, isQuarantined, cluster }: CallingMachine,
+  { id, isQuarantined }: CallingMachine,
   { nodeUuid }: Request,
   { state, clock }: KmsOptions,
 ): string | undefined {
@@ -134,11 +138,6 @@ function findRefusal(
   // A locked machine has no Talos API, so the quarantine can identify it only after it is unlocked.
   if (isQuarantined && !hasReadmission(state, id, clock.nowMs())) {
     return `the machine has not proved its identity; run "${sh`batuta ctl machine readmit ${id}`}"`;
-  }
-  const former = cluster === undefined ? releasedFrom(state, id) : undefined;
-  if (former !== undefined && !hasReadmission(state, id, clock.nowMs())) {
-    return `the machine was released from cluster "${former}"; erase its disk, or let it start with ` +
-      `that cluster's configuration: run "${sh`batuta ctl machine readmit ${id} --boot-from-disk`}"`;
   }
   const named = parseMachineId(nodeUuid);
   const isOwn = named === id || link !== undefined && named === hardwareUuidOf(link.metadata);
@@ -156,7 +155,7 @@ const sealKey: Operation = ({ id, isQuarantined, cluster }, data, { state }) => 
   return { data: seal(key, id, data), keyId: key.id };
 };
 
-const unsealKey: Operation = ({ id }, sealed, { state, recoveryKeys }) => {
+const unsealKey: Operation = ({ id, cluster }, sealed, { state, clock, recoveryKeys }) => {
   const header = readHeader(sealed);
   if (header === undefined) return { refusal: "the disk was not sealed by a Batuta server" };
   const { keyId, machineId } = header;
@@ -164,6 +163,15 @@ const unsealKey: Operation = ({ id }, sealed, { state, recoveryKeys }) => {
     return {
       refusal: `the disk was sealed for machine ${machineId}; put it back, or read it with ` +
         '"batuta ctl disk passphrase"',
+    };
+  }
+  const isMember = cluster !== undefined && keyIdOf(state, cluster) === keyId;
+  const former = isMember ? undefined : releasedFrom(state, id, keyId);
+  if (former !== undefined && !hasReadmission(state, id, clock.nowMs())) {
+    return {
+      refusal:
+        `the machine was released from cluster "${former}"; erase its disk, or let it start ` +
+        `with that cluster's configuration: run "${sh`batuta ctl machine readmit ${id} --boot-from-disk`}"`,
     };
   }
   const own = findClusterKey(state, keyId);
