@@ -268,8 +268,8 @@ async function checkRemoval(
     intent.operation === "deleteCluster";
   if (check.refusal !== undefined || isFinal) return check;
   const pending = await reader.find(PendingRemoval, machine.metadata.id);
-  const nowMs = clock.nowMs();
-  const refusal = await findLostCancellation(pending, node, { kubernetes, nowMs, signal });
+  const reading = { ...momentOf(clock), kubernetes, signal };
+  const refusal = await findLostCancellation(pending, node, reading);
   return { ...check, refusal };
 }
 

@@ -3,7 +3,9 @@
 /** A server that starts from a snapshot of its disk, and is not told so, wipes no machine that was kept. @module */
 
 import { deepStrictEqual, match } from "node:assert/strict";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { fullTest } from "../../support/full_tier.ts";
+import { wrapPorts } from "../rollouts/scenario.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 
 /** Takes a snapshot while a removal waits, cancels the removal, and goes back to the snapshot. */
@@ -44,6 +46,24 @@ Deno.test("a removal that was canceled after the snapshot is held", async () => 
   await using fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 0 });
   await loseCancellation(fixture, "machine wipe worker-1");
   await expectKept(fixture, "worker-1");
+});
+
+Deno.test("a call that Kubernetes does not answer lifts no such hold", async () => {
+  await using fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 0 });
+  await loseCancellation(fixture, "machine wipe worker-1");
+  let calls = 0;
+  await wrapPorts(fixture, (ports) => {
+    const listNodes: typeof ports.kubernetes.listNodes = (...args) =>
+      ++calls % 5 === 0
+        ? Promise.reject(new CodedError("unavailable", "no answer"))
+        : ports.kubernetes.listNodes(...args);
+    return { ...ports, kubernetes: { ...ports.kubernetes, listNodes } };
+  });
+  await fixture.wait(5);
+  deepStrictEqual([calls > 20, fixture.site.calls.to(fixture.machine("worker-1"), "wipe")], [
+    true,
+    [],
+  ]);
 });
 
 fullTest(
