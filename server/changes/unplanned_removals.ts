@@ -10,6 +10,7 @@
 import {
   isRegistered,
   losesTooMany,
+  type LossClock,
   mayHaveData,
   readSetLosses,
 } from "../../controllers/clusters/allocation/counted_removals.ts";
@@ -19,7 +20,6 @@ import {
 } from "../../controllers/safety/risk/unplanned_removals.ts";
 import { type Risk, riskIdOf } from "../../controllers/safety/risk_decision.ts";
 import { lookupsOf } from "../../controllers/shared/state_lookups.ts";
-import type { Clock } from "../../lib/base/clock.ts";
 import { CodedError } from "../../lib/base/errors.ts";
 import { sh } from "../../lib/base/shell.ts";
 import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
@@ -86,7 +86,7 @@ function checkSetRemoval(state: StateView, ref: Ref): void {
 }
 
 /** The deletion of a Link, or of its Machine, takes a member out of its cluster at once. */
-function checkUnregistering(state: StateView, { type, id }: Ref, nowMs: number): void {
+function checkUnregistering(state: StateView, { type, id }: Ref, clock: LossClock): void {
   if (type !== Link.type && type !== Machine.type) return;
   const { find, isLeaving } = lookupsOf(state);
   const node = find(MachineSetNode, id)?.metadata;
@@ -100,7 +100,7 @@ function checkUnregistering(state: StateView, { type, id }: Ref, nowMs: number):
   const leaving = listNodes(state, set).filter((other) =>
     needsConsent(other) && (other.id === id || isLeaving(MachineSetNode, other.id))
   );
-  if (!losesTooMany(readSetLosses(state, set, nowMs), leaving)) return;
+  if (!losesTooMany(readSetLosses(state, set, clock), leaving)) return;
   requireApproval(state, set, `remove machine "${id}"`, riskOfUnregistering(set, node));
 }
 
@@ -109,16 +109,16 @@ function checkUnregistering(state: StateView, { type, id }: Ref, nowMs: number):
  *
  * @throws CodedError if a protected cluster would lose too many machines, and that is not approved.
  */
-export function checkUnplannedRemoval(state: StateView, ref: Ref, nowMs: number): void {
+export function checkUnplannedRemoval(state: StateView, ref: Ref, clock: LossClock): void {
   checkSetRemoval(state, ref);
-  checkUnregistering(state, ref, nowMs);
+  checkUnregistering(state, ref, clock);
 }
 
 /** Extends the policy of the state service, none of whose deletions has a consent. */
 export function withDeletionProtection(
   policy: AccessPolicy,
   state: StateView,
-  clock: Pick<Clock, "nowMs">,
+  clock: LossClock,
 ): AccessPolicy {
   return {
     ...policy,
@@ -128,7 +128,7 @@ export function withDeletionProtection(
       const isRemoval = verb === "teardown" || verb === "destroy" ||
         draft?.metadata.phase === "tearingDown";
       if (!isRemoval) return;
-      checkUnplannedRemoval(state, { ...target, id: target.id ?? "" }, clock.nowMs());
+      checkUnplannedRemoval(state, { ...target, id: target.id ?? "" }, clock);
     },
   };
 }

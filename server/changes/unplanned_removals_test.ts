@@ -11,6 +11,7 @@ import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
+import { systemClock } from "../../lib/base/clock.ts";
 import { checkUnplannedRemoval } from "./unplanned_removals.ts";
 
 /** Deletes the Links of a whole set at once, while the store has not committed any of them. */
@@ -32,7 +33,7 @@ async function unregisterAll(clusterMachineConfigSha256: string): Promise<string
     });
   }
   const results = await Promise.allSettled(ids.map(async (id) => {
-    checkUnplannedRemoval(state, refOf(Link, id), Date.now());
+    checkUnplannedRemoval(state, refOf(Link, id), systemClock);
     await state.teardown(refOf(Link, id));
   }));
   await state.close();

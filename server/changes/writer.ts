@@ -233,7 +233,7 @@ function submit(run: Run, step: Step): Promise<void> {
   if (isStale(stored, step)) throw changedMeanwhile(ref);
   run.policy.check("teardown", ref, run.caller);
   run.policy.check("destroy", ref, run.caller);
-  if (run.consent === undefined) checkUnplannedRemoval(run.state, ref, run.clock.nowMs());
+  if (run.consent === undefined) checkUnplannedRemoval(run.state, ref, run.clock);
   return remove(run, ref);
 }
 

@@ -41,7 +41,8 @@ export function openWritePath(
   isIdle: () => boolean,
 ) {
   const { config, decompressor } = context;
-  const parts = { authorizer, types: CATALOGUE, state, decompressor, clock: systemClock };
+  const clock = { ...systemClock, jumpMs: context.clock.jumpMs };
+  const parts = { authorizer, types: CATALOGUE, state, decompressor, clock };
   const decompress = readable(decompressor.decompress);
   const { history, book, events, ...recorded } = startHistory(context, {
     ...parts,
@@ -58,7 +59,7 @@ export function openWritePath(
   const declared = new Set(CATALOGUE.map(({ type }) => type));
   const service = createStateService(state, {
     policy: withWriteRisks(
-      withDeletionProtection(policy, state, systemClock),
+      withDeletionProtection(policy, state, clock),
       state,
       (change, caller) => changeSets.preview([change], { caller, signal: context.signal }),
     ),

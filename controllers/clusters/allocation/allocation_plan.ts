@@ -60,6 +60,8 @@ export type RemovalStage = "draining" | "drained" | "cleared";
 /** The inputs of the decision, besides the machine set. */
 export interface AllocationFacts extends DepartureFacts, ResizeFacts {
   readonly nowMs: number;
+  /** By how much the clock has jumped, until that time is confirmed. */
+  readonly jumpMs?: number | undefined;
   readonly current: Resource<typeof MachineSetAllocation> | undefined;
   /** Why the cluster must not be changed: a lock or an etcd restore. */
   readonly lock: Reason | undefined;
@@ -176,7 +178,12 @@ function specOf(set: SetResource, facts: AllocationFacts) {
     isSettling: unsettledMs > 0,
     misfits: [...misfits],
     former: former.slice(-MAX_FORMER_MEMBERS),
-    countedRemovals: countRemovals(current?.spec.countedRemovals ?? [], nodesOf(members), nowMs),
+    countedRemovals: countRemovals(
+      current?.spec.countedRemovals ?? [],
+      nodesOf(members),
+      nowMs,
+      facts.jumpMs,
+    ),
   };
 }
 

@@ -9,6 +9,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { type Clock, withoutJumpMs } from "../../../lib/base/clock.ts";
 import { instantMs, type Metadata } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import {
@@ -36,6 +37,9 @@ const COUNTED_REMOVAL_MS = 3_600_000;
 /** A sync that has written a machine set deletes its former nodes within this time, in ms. */
 const SYNC_MS = 600_000;
 
+/** The clock by which removals stop counting. */
+export type LossClock = Pick<Clock, "nowMs" | "jumpMs">;
+
 /** What a machine set has, and has lost without a consent. */
 export interface SetLosses {
   readonly set: Metadata;
@@ -44,6 +48,7 @@ export interface SetLosses {
   /** The members whose Links were deleted. */
   readonly cutOff: readonly Metadata[];
   readonly counted: readonly CountedRemoval[];
+  /** Without a jump ahead that is not confirmed. */
   readonly nowMs: number;
 }
 
@@ -60,14 +65,19 @@ function stillCounts({ leftAt }: CountedRemoval, nowMs: number): boolean {
   return leftAt === undefined || nowMs - instantMs(leftAt) < COUNTED_REMOVAL_MS;
 }
 
-/** The removals to store for a set. One that is canceled, held or approved no longer counts. */
+/**
+ * The removals to store for a set. One that is canceled, held or approved no longer counts. While a jump
+ * of the clock is not confirmed, the hour begins by the later time, and ends by the earlier one.
+ */
 export function countRemovals(
   stored: readonly CountedRemoval[],
   nodes: readonly Metadata[],
   nowMs: number,
+  jumpMs = 0,
 ): CountedRemoval[] {
+  const leftAt = timestampFromMs(nowMs - Math.min(jumpMs, 0));
   const ended = stored.filter((each) => !nodes.some((node) => isOf(node, each)))
-    .map((each) => ({ ...each, leftAt: each.leftAt ?? timestampFromMs(nowMs) }));
+    .map((each) => ({ ...each, leftAt: each.leftAt ?? leftAt }));
   const running = nodes.filter((node) => verdictOf(node) === "scale-down").map((node) =>
     stored.find((each) => isOf(node, each)) ?? create(CountedRemovalSchema, {
       machine: node.id,
@@ -76,7 +86,7 @@ export function countRemovals(
       isResized: isResized(node),
     })
   );
-  return [...ended.filter((each) => stillCounts(each, nowMs)), ...running];
+  return [...ended.filter((each) => stillCounts(each, withoutJumpMs(nowMs, jumpMs))), ...running];
 }
 
 /**
@@ -130,7 +140,8 @@ export function isRegistered(state: StateView, machine: string): boolean {
 }
 
 /** Reads the losses of a set. */
-export function readSetLosses(state: StateView, set: Metadata, nowMs: number): SetLosses {
+export function readSetLosses(state: StateView, set: Metadata, clock: LossClock): SetLosses {
+  const [nowMs, jumpMs] = [clock.nowMs(), clock.jumpMs?.()];
   const nodes = listResources(state, MachineSetNode, { [LABEL_MACHINE_SET]: set.id })
     .map(({ metadata }) => metadata);
   const stored = peekResource(state, MachineSetAllocation, set.id)?.spec.countedRemovals ?? [];
@@ -139,5 +150,6 @@ export function readSetLosses(state: StateView, set: Metadata, nowMs: number): S
     ({ id }) => isRegistered(state, id) ? "members" : "absent",
   );
   const cutOff = absent.filter(({ id }) => mayHaveData(state, id));
-  return { set, members, cutOff, counted: countRemovals(stored, nodes, nowMs), nowMs };
+  const counted = countRemovals(stored, nodes, nowMs, jumpMs);
+  return { set, members, cutOff, counted, nowMs: withoutJumpMs(nowMs, jumpMs) };
 }

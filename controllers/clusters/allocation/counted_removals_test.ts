@@ -93,3 +93,18 @@ Deno.test("a removal counts while it runs and for an hour more, unless it is can
     [1, 1, 0, 0, 0],
   );
 });
+
+Deno.test("a jump of the clock does not shorten the hour in which a removal counts", () => {
+  const node = withWipeRecord({ ...nodeOf("a", 1), phase: "tearingDown" }, "scale-down");
+  const [dayMs, running] = [1_440 * MINUTE_MS, countRemovals([], [node], 2)];
+  const ended = countRemovals(running, [], dayMs);
+  const endedBehind = countRemovals(running, [], 10, 10 - dayMs);
+  deepStrictEqual(
+    [
+      countRemovals(ended, [], 2 * dayMs + 59 * MINUTE_MS, dayMs),
+      countRemovals(ended, [], 2 * dayMs + 60 * MINUTE_MS, dayMs),
+      countRemovals(endedBehind, [], dayMs + 59 * MINUTE_MS),
+    ].map(({ length }) => length),
+    [1, 0, 1],
+  );
+});

@@ -198,6 +198,7 @@ async function gatherAllocationFacts(
     taken,
     unsettledMs,
     nowMs,
+    jumpMs: inputs.holds.clockJumpMs,
     hold: findHold(inputs.holds, "request", { nowMs }),
     misfits: demand === undefined ? [] : await listMisfits(demand, reader),
     hasEtcd: bootstrap?.spec.bootstrapped === true,

@@ -166,7 +166,7 @@ function readFacts(state: StateView, cluster: string, port: NodePort, clock: Clo
   const ofSets = Map.groupBy(judged, (node) => node.labels[LABEL_MACHINE_SET] ?? "");
   const sets = [...ofSets.keys()].flatMap((id) => {
     const set = peekResource(state, MachineSet, id)?.metadata;
-    return set?.phase === "running" ? readSetLosses(state, set, moment.nowMs) : [];
+    return set?.phase === "running" ? readSetLosses(state, set, clock) : [];
   });
   return {
     ...moment,
