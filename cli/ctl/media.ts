@@ -47,18 +47,21 @@ async function runMedia(talosVersion: string, options: MediaOptions): Promise<vo
   const { createClient } = await import("../../lib/rpc/client.ts");
   const { ManagementService } = await import("../../proto/gen/omni/management_pb.ts");
   const { resolveToken } = await import("./join_token/join_token.ts");
-  const { chooseMediaToken } = await import("./join_token/media_token.ts");
+  const { chooseMediaToken } = await import("../../resources/link/media_token.ts");
   const { sh } = await import("../../lib/base/shell.ts");
   const { requestImage } = await import("../../resources/media/image_request.ts");
-  const { findResource } = await import("../../lib/cosi/typed.ts");
+  const { findResource, lookupOf } = await import("../../lib/cosi/typed.ts");
   const { OfferedTalosVersion } = await import("../../resources/talos/talos_version.ts");
   const { print } = await import("./output/print.ts");
   await withState(options, async (state, channel) => {
     const management = createClient(ManagementService, channel);
-    const choose = () =>
-      chooseMediaToken(state, (spec) => management.createJoinToken(spec), Date.now());
-    // A concurrent command may have taken the name, and its token then serves both.
-    const chosen = options.token === undefined ? await choose().catch(choose) : undefined;
+    const chosen = options.token === undefined
+      ? await chooseMediaToken(
+        lookupOf(state),
+        (spec) => management.createJoinToken(spec),
+        Date.now(),
+      )
+      : undefined;
     const token = chosen?.id ?? (await resolveToken(state, options.token ?? "")).metadata.id;
     const url = await requestImage(management, talosVersion, token, options);
     if (chosen !== undefined && chosen.expiresMs < Infinity) {

@@ -9,6 +9,7 @@
  * @module
  */
 
+import type { Lookup } from "./lookup.ts";
 import { create, equals, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import type { Awaitable } from "../base/awaitable.ts";
 import { isSameBytes } from "../base/bytes.ts";
@@ -210,4 +211,12 @@ export async function removeResource(
   } catch (error) {
     if (codeOf(error) !== "notFound") throw error;
   }
+}
+
+/** Reads a state for code that the web interface shares. */
+export function lookupOf(state: State): Lookup {
+  return {
+    find: (type, id) => findResource(state, type, id),
+    list: (type, labels) => findResources(state, type, selectionOf(labels ?? {})),
+  };
 }

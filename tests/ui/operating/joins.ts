@@ -125,7 +125,8 @@ export const JOIN_STEPS: Steps = {
     await page.getByText("Equivalent command").click();
     const printed = await ui.shell(await block(page, "Command"));
     match(url, /nocloud-amd64\.iso$/);
-    deepStrictEqual(printed, [0, `${url}\n`]);
+    deepStrictEqual([printed[0], printed[1].split("\n").includes(url)], [0, true]);
+    await see(page, "Machines can join from this image until");
   },
 
   async "a provider is added, and its machine rejected and accepted"(ui, page) {

@@ -99,8 +99,7 @@ function mediaCommand(version: string, image: ImageOptions, fingerprint: string)
       image.format,
       ...image.secureBoot ? ["--secure-boot"] : [],
     ],
-    "--token",
-    fingerprint,
+    ...fingerprint === "" ? [] : ["--token", fingerprint],
     ...image.grpcTunnel ? ["--grpc-tunnel"] : [],
     ...each("--extension", image.extension),
     ...each("--kernel-arg", image.kernelArg),
@@ -124,7 +123,10 @@ export function BootMedia(
   { tokens, isBrief = false }: { tokens: readonly TokenStatus[]; isBrief?: boolean },
 ) {
   const [requested, request] = useState("");
-  const { fields, joinToken, fingerprint, grpcTunnel } = useJoinChoice(tokens);
+  const { fields, joinToken, fingerprint, grpcTunnel } = useJoinChoice(
+    tokens,
+    "Automatic, with a limit",
+  );
   const offered = both(useResources(OfferedTalosVersion), useTargets());
   const [versions = [], all = []] = offered.value ?? [];
   const version = useChoice(

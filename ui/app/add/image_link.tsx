@@ -4,13 +4,15 @@
 
 import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { type ImageOptions, requestImage } from "../../../resources/media/image_request.ts";
+import { chooseMediaToken } from "../../../resources/link/media_token.ts";
 import { useCall } from "../../core/hooks/call.ts";
 import { Load } from "../../core/parts/load.tsx";
-import { Code } from "../../core/parts/text.tsx";
+import { Code, Text } from "../../core/parts/text.tsx";
 
 interface ImageLinkProps {
   readonly version: string;
   readonly image: ImageOptions;
+  /** If empty, a token with a limit is chosen or created. */
   readonly joinToken: string;
   /** The `ctl` command that prints the same URL. */
   readonly command: string;
@@ -19,13 +21,22 @@ interface ImageLinkProps {
 /** Renders the download link, the URL and the equivalent command. */
 export function ImageLink({ version, image, joinToken, command }: ImageLinkProps) {
   const reply = useCall(
-    (api) => requestImage(api.client(ManagementService), version, joinToken, image),
+    async (api) => {
+      const management = api.client(ManagementService);
+      const chosen = joinToken === ""
+        ? await chooseMediaToken(api, (spec) => management.createJoinToken(spec), Date.now())
+        : undefined;
+      return {
+        chosen,
+        url: await requestImage(management, version, chosen?.id ?? joinToken, image),
+      };
+    },
     [command],
   );
   return (
     <div className="stack tight" aria-live="polite">
       <Load of={reply} what="the image URL" needs="Operator">
-        {(url) => (
+        {({ url, chosen }) => (
           <>
             {image.format === "pxe" || !/^https?:/.test(url)
               ? <p>Point iPXE at this URL.</p>
@@ -38,6 +49,13 @@ export function ImageLink({ version, image, joinToken, command }: ImageLinkProps
                 </div>
               )}
             <Code label="Image URL" text={url} />
+            {chosen && chosen.expiresMs < Infinity && (
+              <p className="muted">
+                Machines can join from this image until{" "}
+                {new Date(chosen.expiresMs).toISOString().slice(0, 10)}. To extend that, renew the
+                join token <Text value={chosen.name} />.
+              </p>
+            )}
             <details>
               <summary>Equivalent command</summary>
               <Code label="Command" text={command} />

@@ -22,8 +22,12 @@ import { ctl } from "../../core/text/safe.ts";
 import { download } from "../../core/text/transfer.ts";
 import type { TokenStatus } from "./token_plans.ts";
 
-/** Selects the join token and the tunnel type. The URL stores only the token's fingerprint. */
-export function useJoinChoice(tokens: readonly TokenStatus[]) {
+/**
+ * Selects the join token and the tunnel type. The URL stores only the token's fingerprint.
+ *
+ * @param automatic The label of a first option that names no token. Without it, the default token is chosen.
+ */
+export function useJoinChoice(tokens: readonly TokenStatus[], automatic?: string) {
   const [[wanted, setToken], [tunnel, setTunnel]] = [useParam("token"), useParam("tunnel", "udp")];
   const options = useMemo(() =>
     tokens.map((token) => ({
@@ -33,14 +37,14 @@ export function useJoinChoice(tokens: readonly TokenStatus[]) {
         (tokenStateOf(token) === "active" ? "" : ` (${tokenStateOf(token)})`),
     })), [tokens]);
   const chosen = options.find(({ value }) => value === wanted) ??
-    options.find(({ token }) => token.spec.isDefault);
+    options.find(({ token }) => automatic === undefined && token.spec.isDefault);
   const fields = (
     <>
       <Select
         label="Join token"
         value={chosen?.value ?? ""}
         onChange={setToken}
-        options={options}
+        options={automatic === undefined ? options : [{ value: "", label: automatic }, ...options]}
         error={chosen && tokenStateOf(chosen.token) !== "active" &&
           "This token is revoked, expired or used up: machines cannot join with it"}
       />

@@ -1,20 +1,22 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { openState } from "../../../lib/cosi/state/core.ts";
-import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
-import { peekResource, putResource } from "../../../lib/cosi/typed.ts";
-import { ANNOTATION_MAX_USES } from "../../../resources/labels.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { lookupOf, peekResource, putResource } from "../../lib/cosi/typed.ts";
+import { JoinTokenStatusSpec_State as TokenState } from "../../proto/gen/omni/specs_pb.ts";
+import { ANNOTATION_MAX_USES, ANNOTATION_USES } from "../labels.ts";
 import {
   DEFAULT_JOIN_TOKEN_ID,
   DefaultJoinToken,
   JoinToken,
-} from "../../../resources/link/join_token.ts";
+  JoinTokenStatus,
+} from "./join_token.ts";
 import { chooseMediaToken } from "./media_token.ts";
 
 const DAY_MS = 86_400_000;
 
-Deno.test("media get a token that expires, unless the default token has a limit", async () => {
+Deno.test("media get a token that expires, unless the default token has a limit and is not used up", async () => {
   const state = await openState({ store: openMemoryStore() });
   const initial = { id: "secret", spec: { name: "initial" } };
   await putResource(state, JoinToken, initial);
@@ -23,7 +25,7 @@ Deno.test("media get a token that expires, unless the default token has a limit"
     spec: { tokenId: "secret" },
   });
   const choose = async (day: number): Promise<[string, number]> => {
-    const { id, expiresMs } = await chooseMediaToken(state, async (spec) => {
+    const { id, expiresMs } = await chooseMediaToken(lookupOf(state), async (spec) => {
       await putResource(state, JoinToken, { id: spec.name, spec });
       return { id: spec.name };
     }, day * DAY_MS);
@@ -36,5 +38,11 @@ Deno.test("media get a token that expires, unless the default token has a limit"
   deepStrictEqual(peekResource(state, JoinToken, "secret")?.metadata.version, 1);
   await putResource(state, JoinToken, { ...initial, annotations: { [ANNOTATION_MAX_USES]: "5" } });
   deepStrictEqual(await choose(1), ["secret", Infinity]);
+  await putResource(state, JoinTokenStatus, {
+    id: "secret",
+    spec: { state: TokenState.ACTIVE },
+    annotations: { [ANNOTATION_MAX_USES]: "5", [ANNOTATION_USES]: "5" },
+  });
+  deepStrictEqual(await choose(1), ["media-19700102", 31]);
   await state.close();
 });

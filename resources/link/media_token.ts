@@ -3,17 +3,17 @@
 /** Chooses the join token of boot media for which the user has named none. @module */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { State } from "../../../lib/cosi/state/state.ts";
-import { findResource, findResources } from "../../../lib/cosi/typed.ts";
-import type { JoinTokenSpec } from "../../../proto/gen/omni/specs_pb.ts";
+import type { Lookup } from "../../lib/cosi/lookup.ts";
+import type { JoinTokenSpec } from "../../proto/gen/omni/specs_pb.ts";
 import {
   DEFAULT_JOIN_TOKEN_ID,
   DefaultJoinToken,
   JoinToken,
-} from "../../../resources/link/join_token.ts";
-import { expiryMs, limitsOf, whyTokenIsInvalid } from "../../../resources/link/join_token_terms.ts";
+  JoinTokenStatus,
+} from "./join_token.ts";
+import { expiryMs, limitsOf, tokenStateOf, whyTokenIsInvalid } from "./join_token_terms.ts";
 
-/** The join token that `media` creates expires after this time. @limit Machines */
+/** The join token that is created for boot media expires after this time. @limit Machines */
 const MEDIA_TOKEN_MS = 30 * 86_400_000;
 
 /** A join token for boot media. `id` is its secret. */
@@ -29,19 +29,31 @@ type CreateToken = (
 ) => Promise<{ id: string }>;
 
 /**
- * Returns the default token if it has a limit. Anyone who finds old media could join with any other,
- * so the media of one day then share a token that expires.
+ * Returns the default token if it has a limit and still admits machines. Otherwise the media of one day
+ * share a token that expires, because anyone who finds old media could join with an unlimited one.
  */
-export async function chooseMediaToken(
-  state: State,
+export function chooseMediaToken(
+  lookup: Lookup,
   create: CreateToken,
   nowMs: number,
 ): Promise<MediaToken> {
-  const tokens = await findResources(state, JoinToken);
-  const defaultId = (await findResource(state, DefaultJoinToken, DEFAULT_JOIN_TOKEN_ID))?.spec
-    .tokenId;
+  const choose = () => findOrCreate(lookup, create, nowMs);
+  // A concurrent request may have taken the name, and its token then serves both.
+  return choose().catch(choose);
+}
+
+async function findOrCreate(
+  lookup: Lookup,
+  create: CreateToken,
+  nowMs: number,
+): Promise<MediaToken> {
+  const tokens = await lookup.list(JoinToken);
+  const defaultId = (await lookup.find(DefaultJoinToken, DEFAULT_JOIN_TOKEN_ID))?.spec.tokenId;
+  const usedUp = (await lookup.list(JoinTokenStatus))
+    .flatMap((status) => tokenStateOf(status) === "used up" ? status.metadata.id : []);
   const limited = tokens.filter(({ metadata, spec }) =>
     metadata.phase === "running" && whyTokenIsInvalid(spec, nowMs) === undefined &&
+    !usedUp.includes(metadata.id) &&
     (expiryMs(spec) < Infinity || Object.values(limitsOf(metadata)).some(Boolean))
   );
   const prefix = `media-${new Date(nowMs).toISOString().slice(0, 10).replaceAll("-", "")}`;
