@@ -80,7 +80,9 @@ function findCause(workload: Workload, facts: ForecastFacts): string | undefined
   const missing = facts.cluster.missing?.get(record.name);
   const isEvicted = (pod: Replica): boolean => !isInPlace(facts) || isMovable(pod, workload, facts);
   if (missing !== undefined && drained.some(isEvicted)) {
-    return `cannot start again without the missing ${missing}`;
+    return `cannot start again without the ${
+      missing.error ? "unreadable" : "missing"
+    } ${missing.name}`;
   }
   if (isInPlace(facts)) return undefined;
   const kept = findKeptReplicas(workload, facts);

@@ -3,6 +3,7 @@
 // Which last replicas a drain keeps, and what lets them go: a declaration, a label or an acceptance.
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { TestCluster } from "./testing_cluster.ts";
 import type { App } from "./testing_objects.ts";
 import { TestRollout } from "./testing_rollout.ts";
@@ -117,6 +118,28 @@ Deno.test("an only replica that could not start again stops the reboot before it
   strictEqual(rollout.stop?.machine, "a");
   app.fault = "none";
   strictEqual(await outcomeOf(rollout), "done ReplicaNotReady 1");
+});
+
+Deno.test("ConfigMaps that cannot be listed are read singly, and one that cannot be read stops", async () => {
+  const forbidden = () => Promise.reject(new CodedError("permissionDenied", "forbidden"));
+  const cases = [
+    ["none", true, /^done /],
+    ["missingConfigMap", true, /^open .*does not exist$/],
+    ["none", false, /^open .*ConfigMap shop\/web cannot be read: forbidden$/],
+  ] as const;
+  for (const [fault, isReadable, expected] of cases) {
+    const rollout = reboot(web("c", { fault, namesConfigMap: true }));
+    const { list, find } = rollout.source;
+    rollout.source = {
+      list: (path) => path.includes("configmaps") ? forbidden() : list(path),
+      find: async (path) => {
+        if (!path.includes("configmaps")) return await find(path);
+        if (!isReadable) return await forbidden();
+        return (await list("/api/v1/configmaps"))[0];
+      },
+    };
+    match(`${await outcomeOf(rollout)} ${rollout.stop?.reason}`, expected);
+  }
 });
 
 Deno.test("an accepted workload goes despite its budget, and is listed until it is back", async () => {

@@ -32,6 +32,14 @@ type Desired =
   & Pick<ListedController, "replicas" | "minReadyMs" | "isOrdered">
   & Partial<Pick<ListedController, "hasStandbys" | "references">>;
 
+/** A ConfigMap or a Secret without which a pod cannot start. */
+export interface MissingObject {
+  /** `KIND NAMESPACE/NAME`. */
+  readonly name: string;
+  /** Why it cannot be read. Without an error, it does not exist. */
+  readonly error?: string | undefined;
+}
+
 /** A cluster at one moment. */
 export interface ClusterPods extends PlacementObjects {
   /** By workload, without terminating pods. */
@@ -45,8 +53,8 @@ export interface ClusterPods extends PlacementObjects {
   readonly desired: ReadonlyMap<string, Desired>;
   /** By workload, why its scale subresource could not be read. */
   readonly scaleErrors?: ReadonlyMap<string, string>;
-  /** By workload, an object that its pods require and that does not exist, as `KIND NAMESPACE/NAME`. */
-  readonly missing?: ReadonlyMap<string, string>;
+  /** By workload, an object that its pods require and that is not known to exist. */
+  readonly missing?: ReadonlyMap<string, MissingObject>;
 }
 
 /** Reads a cluster; its pods only if they are not given. */

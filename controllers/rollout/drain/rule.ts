@@ -110,9 +110,10 @@ function awaitRepair(workload: Workload, drain: Drain): Decision | undefined {
   if (pod === undefined) return undefined;
   if (cause === "cannotStart") {
     const missing = drain.cluster.missing?.get(name);
+    const fault = missing?.error ? `cannot be read: ${missing.error}` : "does not exist";
     const message = `pod ${
       nameOf(pod)
-    } of ${name} could not start again, because ${missing} does not exist`;
+    } of ${name} could not start again, because ${missing?.name} ${fault}`;
     // An operator may be replacing the object.
     const isLate = Math.abs(drain.nowMs - drain.stored.sinceMs) >= REPLICA_START_MS;
     return { kind: isLate ? "stop" : "wait", message };
