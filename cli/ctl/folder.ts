@@ -2,7 +2,7 @@
 
 /** Reads a folder on disk as a git source reads its path. @module */
 
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { CodedError, detailOf, formatError } from "../../lib/base/errors.ts";
 import { patternsOf } from "../../resources/git_sources/git_source.ts";
@@ -12,7 +12,7 @@ import {
   type Folder,
   selectFiles,
 } from "../../resources/templates/folder.ts";
-import { readBytes } from "../input_file.ts";
+import { isStandardInput, readBytes } from "../input_file.ts";
 import { HOST, inHome } from "../platform.ts";
 import { usageError } from "../usage.ts";
 
@@ -34,6 +34,23 @@ export function openFolder(root: string): Folder {
       return isDirectory ? list(child, isExcluded) : isFile || isSymlink ? child : [];
     }).sort();
   return { list };
+}
+
+/** Refuses patterns that would select nothing, because a named file is always read. */
+export function checkPatterns(
+  { file, include = [], exclude = [] }: PatternOptions & { readonly file: readonly string[] },
+): void {
+  if (include.length + exclude.length === 0) return;
+  // A path that does not exist has its own error.
+  const isFile = (path: string): boolean =>
+    isStandardInput(path) || statSync(path, { throwIfNoEntry: false })?.isDirectory() === false;
+  if (!file.every(isFile)) return;
+  throw usageError(
+    `--${
+      include.length > 0 ? "include" : "exclude"
+    } selects the files of a directory, but -f names ` +
+      "only files; name their directory, or only the files to read",
+  );
 }
 
 /** The YAML files of a folder. Warns of those that are not YAML and seem to belong to another tool. */

@@ -24,7 +24,7 @@ import { usageError } from "../../usage.ts";
 import { resolveDrafts } from "../machine/name.ts";
 import type { TemplateFile, TemplateOptions } from "../template/files.ts";
 import type { SyncRequest } from "../template/plan.ts";
-import { type FolderFile, type PatternOptions, readFolder } from "../folder.ts";
+import { checkPatterns, type FolderFile, type PatternOptions, readFolder } from "../folder.ts";
 import { annotationsWithLock } from "./apply_lock.ts";
 import { warnOfDisabledBackups } from "./apply_warnings.ts";
 
@@ -49,6 +49,7 @@ function readNamed(path: string, options: PatternOptions): readonly InputFile[] 
 
 /** Reads resources and cluster templates. The files that a template names are not resources. */
 export async function readInput(options: FileOptions) {
+  checkPatterns(options);
   const files = new Map<string, InputFile>();
   for (const named of options.file) {
     try {

@@ -8,7 +8,7 @@ import { listedNames } from "../../../lib/base/words.ts";
 import { type Fault, faultError, faultsOf } from "../../../resources/templates/faults.ts";
 import { loadTemplate, type RenderedTemplate } from "../../../resources/templates/load.ts";
 import { isStandardInput, readText } from "../../input_file.ts";
-import { findRepository, type PatternOptions, readFolder } from "../folder.ts";
+import { checkPatterns, findRepository, type PatternOptions, readFolder } from "../folder.ts";
 import { HOST, isBelow } from "../../platform.ts";
 import { decryptWithUserKeys } from "../../sops.ts";
 import { usageError } from "../../usage.ts";
@@ -87,6 +87,7 @@ function templatesIn(folder: string, options: PatternOptions): readonly Template
 
 /** Reads the named files, and the templates below the named directories. */
 export function findTemplates(options: TemplateOptions): readonly TemplateFile[] {
+  checkPatterns(options);
   const paths = options.file;
   const files = paths.flatMap((named): TemplateFile | readonly TemplateFile[] => {
     try {

@@ -7,6 +7,7 @@ import { dirname, join } from "node:path";
 import { formatObjectName, parseManifests } from "../../../lib/lang/yaml/manifests.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { CLUSTER, CONTROL_PLANE } from "../../../resources/templates/testing.ts";
+import { readInput } from "../resource/apply.ts";
 import { findTemplates, loadTemplates } from "./files.ts";
 
 const PATCH = "machine: {sysctls: {a: b}}\n";
@@ -169,4 +170,12 @@ Deno.test("an encrypted template in a directory is refused, but an encrypted man
   throws(find, /b\.yaml": SOPS can encrypt only/);
   Deno.removeSync(join(directory.path, "b.yaml"));
   deepStrictEqual(find(), [join(directory.path, "a.yaml")]);
+});
+
+Deno.test("--include and --exclude are refused if only files are named", async () => {
+  await using directory = await createDirectory({ "t.yaml": `${CLUSTER}\n${CONTROL_PLANE}` });
+  const file = [join(directory.path, "t.yaml")];
+  throws(() => findTemplates({ file, exclude: ["t.yaml"] }), /--exclude .* names only files/);
+  await rejects(readInput({ file, include: ["u.yaml"] }), /--include .* names only files/);
+  strictEqual(findTemplates({ file: [directory.path], exclude: ["u.yaml"] }).length, 1);
 });
