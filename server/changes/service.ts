@@ -10,6 +10,7 @@ import {
 import { implementStrictService, type Service } from "../../lib/rpc/grpc/service.ts";
 import { type Requester, requesterOf } from "../view/preview/trial.ts";
 import type { ChangeSets } from "./change_sets.ts";
+import { parseAcceptedWorkloads } from "../../resources/cluster/workload_names.ts";
 import { MAX_CHANGES } from "../../controllers/shared/change_port.ts";
 
 /** Creates the service. */
@@ -18,14 +19,28 @@ export function createChangeSetService(
   run: (request: RunRequest, requester: Requester) => Promise<ApplyChangesReply>,
 ): Service {
   return implementStrictService(ChangeSetService, {
-    plan: ({ changes, now }, call) =>
-      changeSets.plan(changes, { ...requesterOf(call), isDryRun: true, isUrgent: now }),
+    plan: ({ changes, now, acceptDowntime }, call) =>
+      changeSets.plan(changes, {
+        ...requesterOf(call),
+        isDryRun: true,
+        isUrgent: now,
+        acceptedWorkloads: parseAcceptedWorkloads(acceptDowntime),
+      }),
     owners: ({ changes, comparesFiles }, call) => ({
       warnings: changeSets.owners(changes, requesterOf(call), comparesFiles),
     }),
     apply: ({ changes, force, fingerprint }, call) =>
       changeSets.apply(changes, requesterOf(call), { force, fingerprint }),
-    run: (request, call) =>
-      run(request, { ...requesterOf(call), isDryRun: request.dryRun, isUrgent: request.now }),
+    run: (request, call) => {
+      const { operation, dryRun, now } = request;
+      const { acceptDowntime } = operation.case === "rollout" ? operation.value : request;
+      const acceptedWorkloads = parseAcceptedWorkloads(acceptDowntime);
+      return run(request, {
+        ...requesterOf(call),
+        isDryRun: dryRun,
+        isUrgent: now,
+        acceptedWorkloads,
+      });
+    },
   }, { maxItems: { plan: MAX_CHANGES, apply: MAX_CHANGES } });
 }

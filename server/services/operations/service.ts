@@ -43,6 +43,7 @@ import { readmitAs } from "./readmit_as.ts";
 import { describeErasedStorage } from "./erased_storage.ts";
 import { readopt } from "./readopt.ts";
 import { createStabilityCheck } from "../../../controllers/rollout/gate/preflight.ts";
+import { findUnknownWorkloads } from "../../view/preview/accepted_workloads.ts";
 import { describeWorkloads } from "./drain_plan.ts";
 import { parseAcceptedWorkloads } from "../../../resources/cluster/workload_names.ts";
 
@@ -95,6 +96,16 @@ function withClusterMutex<T>(operation: Operation, readAndWrite: () => Promise<T
   );
 }
 
+/** Call it before the operation writes. */
+async function checkAccepted(
+  { state, kubernetes, cluster }: Operation,
+  accepted: readonly string[] = [],
+): Promise<void> {
+  const text = cluster &&
+    await findUnknownWorkloads({ before: state, kubernetes }, cluster, accepted);
+  if (text) throw new CodedError("invalidArgument", text);
+}
+
 /** Creates `batuta.MachineOperationService`. */
 export function createOperationService(parts: OperationParts): Service {
   const serve =
@@ -115,6 +126,7 @@ export function createOperationService(parts: OperationParts): Service {
     async (request: R, call: CallContext) => {
       const machine = readId("machine", request.machine);
       const operation = begin(parts, call, verb, { ...request, machine });
+      await checkAccepted(operation, accepted);
       const effects = await withClusterMutex(operation, () => work(operation, request));
       const workloads = await describeWorkloads([operation], "departure", accepted);
       return { ...workloads, effects: [...effects, ...workloads.effects], isQueued: true };
@@ -137,6 +149,7 @@ export function createOperationService(parts: OperationParts): Service {
       const operationOf = (id: string): Operation =>
         begin(parts, call, "reboot", { ...request, machine: readId("machine", id) });
       const { machine, furtherMachines, rolling, force } = request;
+      await checkAccepted(operationOf(machine), parseAcceptedWorkloads(request.acceptDowntime));
       if (furtherMachines.length === 0) return await reboot(operationOf(machine), request);
       if (!rolling || force) {
         throw new CodedError(

@@ -58,6 +58,8 @@ export interface PreviewContext {
   readonly nowMs: number;
   /** The rollouts of the changes will pass the maintenance windows. */
   readonly isUrgent?: boolean;
+  /** The workloads whose downtime will be accepted for those rollouts. */
+  readonly acceptedWorkloads?: readonly string[];
   /** The time limit for generating configurations. */
   readonly generatingMs?: number;
   /** Set for a caller who may only plan: the clusters whose configurations are not generated. */

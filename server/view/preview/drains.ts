@@ -61,7 +61,7 @@ export async function predictDrains(
     const { facts, warnings, atStake, waitMs } = await planDrains(
       kubernetes,
       target,
-      drains,
+      { ...drains, accepted: context.acceptedWorkloads ?? [] },
       nowMs,
       atOnce,
     );

@@ -54,6 +54,7 @@ import { predictIneffectiveChecks, predictRemovedChecks, runNewChecks } from "./
 import { predictHeldChanges } from "./held_changes.ts";
 import { predictUntestedTalos } from "./untested_talos.ts";
 import { predictUrgentEffects } from "./urgent.ts";
+import { checkAcceptedWorkloads } from "./accepted_workloads.ts";
 import { predictAccess } from "./access.ts";
 import { predictInheritance, predictLeftovers } from "./orphans.ts";
 import { predictFailedPatches } from "./failed_patches.ts";
@@ -130,7 +131,9 @@ export async function forecast(
   const { risks, problems: refusedRisks } = await assessPredictions(context, predictedRisks);
   predicted.push(...risks.flatMap(warnOfHold));
   const refusedConfigs = listConfigProblems(differences, answered);
-  const refusedByChecks = [hooks, versions, joining].flatMap((each) => each?.problems ?? []);
+  const refusedByChecks = [hooks, versions, joining, await checkAcceptedWorkloads(context)].flatMap(
+    (each) => each?.problems ?? [],
+  );
   const actions = predicted.filter(({ weight }, at) => at < maxListedOf(weight));
   const listed = (ids: readonly string[], weight?: Weight) => ({
     count: ids.length,

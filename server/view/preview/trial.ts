@@ -28,6 +28,8 @@ export interface Requester {
   readonly isDryRun?: boolean;
   /** The client will let the rollouts of the changes pass the maintenance windows. */
   readonly isUrgent?: boolean;
+  /** The workloads whose downtime the client will accept for those rollouts. */
+  readonly acceptedWorkloads?: readonly string[];
   /** See `server/changes/withheld_configs.ts`. */
   readonly hidesSecrets?: boolean;
 }
@@ -99,7 +101,7 @@ export function tryChange(dryRun: DryRun, change: DecodedChange): string | Promi
 export async function tryChanges(
   options: DryRunOptions & { readonly passesAdoptionLocks?: boolean },
   changes: readonly Change[],
-  { caller, signal, isUrgent = false }: Requester,
+  { caller, signal, isUrgent = false, acceptedWorkloads = [] }: Requester,
   run = tryChange,
 ): Promise<Trial> {
   if (changes.length > MAX_CHANGES) {
@@ -174,6 +176,7 @@ export async function tryChanges(
     filteredView,
     nowMs,
     isUrgent,
+    acceptedWorkloads,
     pause,
   };
   return {

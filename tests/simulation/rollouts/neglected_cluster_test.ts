@@ -78,12 +78,28 @@ Deno.test("--yes accepts nothing, and a stop offers the cheapest repair first", 
   const down = watchOutages(fixture, workloads);
   const plan = await fixture.ctl("cluster upgrade one --talos 1.13.10 --dry-run");
   deepStrictEqual(listedIn(plan), AT_STAKE);
+  const refusesTypo = async (command: string, file = "") =>
+    match(
+      await fixture.refused(`${command} --accept-downtime acceptance/halved,acceptance/typo`, file),
+      /downtime of acceptance\/typo: cluster "one" has no such workload/,
+    );
+  await refusesTypo("cluster upgrade one --talos 1.13.10 --no-wait");
+  await refusesTypo(
+    "patch create env --cluster one --file FILE --no-wait",
+    "machine: {env: {A: b}}",
+  );
+  await refusesTypo("cluster reboot one --no-wait");
+  await refusesTypo("machine drain worker-1 --no-wait");
+  await fixture.wait(1);
+  deepStrictEqual(site.calls.all, []);
   const [failing, ready] = workloads.podsOf("halved");
   ok(failing && ready);
   // No drain repairs it by chance.
   failing.machine = ready.machine;
   const accepted = AT_STAKE.filter((name) => !name.endsWith("halved"));
-  await fixture.ctl(`cluster upgrade one --talos 1.13.10 --no-wait --accept-downtime ${accepted}`);
+  const upgrade = `cluster upgrade one --talos 1.13.10 --no-wait --accept-downtime ${accepted}`;
+  deepStrictEqual(listedIn(await fixture.ctl(upgrade)), ["acceptance/halved"]);
+  await refusesTypo("rollout resume one");
   await site.until(
     "the drain stops",
     () => site.waitCodes.includes("ReplicaNotReady"),
