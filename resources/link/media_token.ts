@@ -3,7 +3,7 @@
 /** Chooses the join token of boot media for which the user has named none. @module */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Lookup } from "../../lib/cosi/lookup.ts";
+import type { Resource, ResourceType } from "../../lib/cosi/resource.ts";
 import type { JoinTokenSpec } from "../../proto/gen/omni/specs_pb.ts";
 import {
   DEFAULT_JOIN_TOKEN_ID,
@@ -21,6 +21,12 @@ export interface MediaToken {
   readonly id: string;
   readonly name: string;
   readonly expiresMs: number;
+}
+
+/** The reads of a client. */
+interface Lookup {
+  find<T extends ResourceType>(type: T, id: string): Promise<Resource<T> | undefined>;
+  list<T extends ResourceType>(type: T): Promise<Resource<T>[]>;
 }
 
 /** Creates a join token, as `ManagementService` does. */

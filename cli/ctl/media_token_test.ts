@@ -5,14 +5,14 @@ import { openState } from "../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import { lookupOf, peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { JoinTokenStatusSpec_State as TokenState } from "../../proto/gen/omni/specs_pb.ts";
-import { ANNOTATION_MAX_USES, ANNOTATION_USES } from "../labels.ts";
+import { ANNOTATION_MAX_USES, ANNOTATION_USES } from "../../resources/labels.ts";
 import {
   DEFAULT_JOIN_TOKEN_ID,
   DefaultJoinToken,
   JoinToken,
   JoinTokenStatus,
-} from "./join_token.ts";
-import { chooseMediaToken } from "./media_token.ts";
+} from "../../resources/link/join_token.ts";
+import { chooseMediaToken } from "../../resources/link/media_token.ts";
 
 const DAY_MS = 86_400_000;
 
