@@ -97,7 +97,7 @@ async function startRollout(job: Job, tenure: Tenure): Promise<Rollout> {
   marker.inherit(leftovers);
   const note = async (changes: Notes): Promise<boolean> => {
     signal.throwIfAborted();
-    const stop = changes.stop && { stop: changes.stop.slice(0, MAX_STOP_LENGTH) };
+    const stop = changes.stop && { stop: plan.mask(changes.stop).slice(0, MAX_STOP_LENGTH) };
     return await tenure.lease?.renew({ ...changes, ...stop }) === undefined;
   };
   const calls = guardCalls(connection.adapters, {
@@ -231,7 +231,9 @@ export async function converge(job: Job): Promise<readonly ApplyNode[]> {
   } catch (error) {
     signal.throwIfAborted();
     display.end();
-    const stop = error instanceof Ending ? error.stop?.slice(0, MAX_STOP_LENGTH) : undefined;
+    const stop = error instanceof Ending && error.stop
+      ? plan.mask(error.stop).slice(0, MAX_STOP_LENGTH)
+      : undefined;
     if (stop !== undefined) void tenure.lease?.renew({ stop }).catch(() => {});
     if (run) {
       [...await windDown(run, false), ...describeChanged(run)].forEach((line) => print(line));

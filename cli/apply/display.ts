@@ -17,6 +17,24 @@ export interface Display {
   end(): void;
 }
 
+/** A terminal that passes all output through `mask`. */
+export function maskTerminal(
+  terminal: ApplyTerminal,
+  mask: (text: string) => string,
+): ApplyTerminal {
+  const { startRedrawing } = terminal;
+  return {
+    ...terminal,
+    print: (text) => terminal.print(mask(text)),
+    ...startRedrawing && {
+      startRedrawing(): Show {
+        const show = startRedrawing();
+        return (render, isLast) => show((isBrief) => render(isBrief).map(mask), isLast);
+      },
+    },
+  };
+}
+
 export function createDisplay(terminal: ApplyTerminal, clock: Clock): Display {
   const linesOf = createRolloutLog(() => clock.nowMs());
   const log = (line: string): void => terminal.print(`${clockOf(clock.nowMs())} ${line}`);

@@ -7,7 +7,7 @@ import { CodedError } from "../../lib/base/errors.ts";
 import { CheckReason } from "../../resources/reasons/check.ts";
 import { RiskReason } from "../../resources/reasons/risk.ts";
 import { parseDocuments } from "../../talos/config/documents.ts";
-import { assembleReport } from "../check/assemble.ts";
+import { assembleReport, maskOf } from "../check/assemble.ts";
 import { previewChange } from "../check/change/preview.ts";
 import type { Proposal } from "../check/change/proposal.ts";
 import { matchFiles } from "../check/rendered/match.ts";
@@ -47,6 +47,8 @@ export interface ApplyPlan {
   readonly isConfigFirst: boolean;
   /** With a serious finding, the run is refused. */
   readonly report: CheckReport;
+  /** Hides the secrets of the nodes and the files. The error of a component may quote them. */
+  mask(text: string): string;
   /** The risks that the controllers need not hold. */
   readonly acceptedCodes: ReadonlySet<string>;
 }
@@ -145,7 +147,9 @@ export async function planApply(
     nodes,
     (node) => [...refusalsOf.get(node) ?? [], ...describeStaleInstaller(node, talos)],
   );
+  const mask = maskOf(nodes, proposal);
   const report = assembleReport({
+    mask,
     nodes,
     proposal,
     sections: [
@@ -164,6 +168,7 @@ export async function planApply(
     talos,
     kubernetes,
     isConfigFirst,
+    mask,
     report: { ...report, findings },
     acceptedCodes: codes.union(
       new Set(findings.filter((each) => each.accepted).map(({ code }) => code)),

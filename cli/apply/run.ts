@@ -10,13 +10,16 @@
  * @module
  */
 
+import { create } from "@bufbuild/protobuf";
 import { codeOf, formatError } from "../../lib/base/errors.ts";
 import { versionOfImage } from "../../lib/lang/version.ts";
+import { ClusterMaintenanceSpecSchema } from "../../proto/gen/batuta/maintenance_pb.ts";
+import { controlPlaneWatchMsOf } from "../../resources/maintenance/timings.ts";
 import { formatFindings } from "../check/print.ts";
 import { usageError } from "../usage.ts";
 import { parseAccepted } from "./acceptance.ts";
 import type { Job } from "./converge.ts";
-import { createDisplay } from "./display.ts";
+import { createDisplay, maskTerminal } from "./display.ts";
 import { listEffects, namesOf } from "./effects.ts";
 import { APPLY_EXIT, Ending, interrupted, refused } from "./ending.ts";
 import { type Notes, notesOf, withoutLease } from "./lease.ts";
@@ -32,9 +35,12 @@ const INTERRUPTS = [
   "Stopping, and lifting the cordons. Ctrl-C again exits at once.",
 ];
 
+/** The only API server is back within this many stabilization periods of a control plane. */
+const API_RESTART_PERIODS = 4;
+
 type Scope = Pick<Job, "clock" | "signal" | "display" | "cleanup" | "abort" | "interrupts"> & {
   /** From now on, an interrupt must leave the cluster in order. */
-  onStart(): void;
+  onStart(plan: ApplyPlan): void;
 };
 
 /** An upgrade whose run was killed may have failed unseen, or may wait for the next boot. */
@@ -101,7 +107,11 @@ async function run(options: ApplyOptions, ports: ApplyPorts, scope: Scope): Prom
   const { print } = ports.terminal;
   const accepted = parseAccepted(options.acceptRisk);
   const settings = readSettings(options.settings);
-  const survey = await surveyCluster(ports, scope, options.dryRun === true);
+  const survey = await surveyCluster(ports, scope, {
+    isDryRun: options.dryRun === true,
+    apiMs: options.lease === false ? 0 : API_RESTART_PERIODS *
+      controlPlaneWatchMsOf(create(ClusterMaintenanceSpecSchema, settings.maintenance)),
+  });
   const { lease, leftovers } = survey;
   const notes = typeof lease === "string" ? {} : notesOf(lease);
   const plan = await planApply(survey, options.proposal, notes, accepted);
@@ -122,21 +132,24 @@ async function run(options: ApplyOptions, ports: ApplyPorts, scope: Scope): Prom
   // Most runs in CI change nothing, and need none of the controllers.
   const { converge } = await import("./converge.ts");
   scope.signal.throwIfAborted();
-  scope.onStart();
+  scope.onStart(plan);
   const nodes = await converge({ ...scope, options, ports, settings, survey, plan, notes, isIdle });
   return describeSuccess(plan, nodes, !isIdle && !options.watchMs);
 }
 
 /** Returns the exit code, after the controllers have stopped. Throws for invalid usage and bugs. */
-export async function applyFiles(options: ApplyOptions, ports: ApplyPorts): Promise<number> {
-  const { clock, terminal } = ports;
+export async function applyFiles(options: ApplyOptions, given: ApplyPorts): Promise<number> {
+  let planned: ApplyPlan | undefined;
+  const terminal = maskTerminal(given.terminal, (text) => planned?.mask(text) ?? text);
+  const ports = { ...given, terminal };
+  const { clock } = ports;
   const display = createDisplay(terminal, clock);
   const life = new AbortController();
   const abort = (error: unknown): void => life.abort(error);
   await using cleanup = new AsyncDisposableStack();
-  let [interrupts, hasStarted] = [0, false];
+  let interrupts = 0;
   cleanup.use(ports.onInterrupt(() => {
-    const message = hasStarted ? INTERRUPTS[interrupts++] : undefined;
+    const message = planned ? INTERRUPTS[interrupts++] : undefined;
     if (message === undefined) abort(interrupted());
     else display.note(message);
   }));
@@ -147,7 +160,7 @@ export async function applyFiles(options: ApplyOptions, ports: ApplyPorts): Prom
     signal.addEventListener("abort", () => reject(signal.reason))
   );
   try {
-    const onStart = (): void => void (hasStarted = true);
+    const onStart = (plan: ApplyPlan): void => void (planned = plan);
     terminal.print(await Promise.race([run(options, ports, { ...scope, onStart }), ended]));
     return APPLY_EXIT.passed;
   } catch (error) {

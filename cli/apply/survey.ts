@@ -6,7 +6,7 @@ import { LOST_MS } from "../../controllers/safety/timers.ts";
 import { formatError } from "../../lib/base/errors.ts";
 import { hasUnfinishedChange, unreachable } from "../ctl/adoption/nodes.ts";
 import { namesOf } from "./effects.ts";
-import { attempt, pause, refused, type Timing } from "./ending.ts";
+import { attempt, pause, refused, type Timing, waitUntil } from "./ending.ts";
 import { awaitExpiry, readLease } from "./lease.ts";
 import { isMarked, type Leftover, listLeftovers } from "./marks.ts";
 import type { ApplyPorts, ClusterRecords, Inspection, StoredLease, StoredNode } from "./ports.ts";
@@ -61,23 +61,35 @@ function timeoutFor({ nodes, failures }: Inspection, marked: readonly StoredNode
   return isUnsteady ? UNSTEADY_MS : 0;
 }
 
-/** @throws Ending or CodedError if a run cannot start. A dry run waits for nothing. */
+/**
+ * @param apiMs How long to wait for the Kubernetes API, which a killed run may have restarted.
+ * @throws Ending or CodedError if a run cannot start. A dry run waits for nothing.
+ */
 export async function surveyCluster(
   ports: Ports,
   timing: Timing,
-  isDryRun: boolean,
+  { isDryRun, apiMs }: { readonly isDryRun: boolean; readonly apiMs: number },
 ): Promise<Survey> {
   const { print } = ports.terminal;
   let seen = await ports.inspect();
   let hasWaited = false;
-  const traces = await readTraces(
-    seen.records,
-    timing,
-    isDryRun ? undefined : (holder) => {
-      hasWaited = true;
-      print(`Waiting to see whether the run of ${holder} is alive.`);
-    },
-  );
+  const announce = (text: string): void => {
+    hasWaited = true;
+    print(text);
+  };
+  const onHeld = (holder: string) =>
+    announce(`Waiting to see whether the run of ${holder} is alive.`);
+  const read = () => readTraces(seen.records, timing, isDryRun ? undefined : onHeld);
+  let traces = await read();
+  if (typeof traces === "string" && !isDryRun && apiMs > 0) {
+    announce("Waiting for the Kubernetes API. If the files repair it, add --no-lease.");
+    await waitUntil(
+      timing,
+      apiMs,
+      async () => typeof (traces = await read()) !== "string",
+      POLL_MS,
+    );
+  }
   const marked = typeof traces === "string" ? [] : traces.marked;
   const inspectAgain = async (): Promise<void> => {
     const next = await attempt(ports.inspect());

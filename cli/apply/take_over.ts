@@ -8,11 +8,17 @@
  */
 
 import { createStabilityCheck } from "../../controllers/rollout/gate/preflight.ts";
-import { HEALTH_POLL_MS } from "../../controllers/rollout/gate/gate.ts";
+import { HEALTH_POLL_MS, type Observed } from "../../controllers/rollout/gate/gate.ts";
+import {
+  type Counters,
+  countExits,
+  findCrashLoop,
+} from "../../controllers/safety/evidence/crash_loops.ts";
 import { describeFailure, describeOpen, isOpen } from "../../controllers/safety/probes/results.ts";
 import { createProbeRunner, nextRunMs } from "../../controllers/safety/probes/runner.ts";
 import { findSubject } from "../../controllers/safety/probes/subject.ts";
 import { FAILED_MS, LOST_MS } from "../../controllers/safety/timers.ts";
+import { findTarget } from "../../controllers/shared/talos_target.ts";
 import { peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { DisruptionPurpose } from "../../proto/gen/batuta/disruption_pb.ts";
 import type { Probe } from "../../proto/gen/batuta/verification_pb.ts";
@@ -20,10 +26,11 @@ import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ConfigVerification } from "../../resources/config/config_verification.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
+import { Machine } from "../../resources/machine/machine.ts";
 import { DisruptionRequest } from "../../resources/maintenance/disruption.ts";
 import { CheckReason } from "../../resources/reasons/check.ts";
 import { adviceOf, withoutServerAdvice } from "./advice.ts";
-import { interrupted, pause, stopped } from "./ending.ts";
+import { attempt, interrupted, pause, stopped } from "./ending.ts";
 import { follow } from "./follow.ts";
 import { type Mark, owesReboot } from "./marks.ts";
 import type { PlannedNode } from "./plan.ts";
@@ -80,6 +87,22 @@ async function findFailedProbe(run: Rollout, id: string, due: readonly Probe[]):
   return reason;
 }
 
+/** Creates a function that adds an observation, and names the component that keeps exiting. */
+function watchExits(run: Rollout, id: string, tolerated: readonly string[] = []) {
+  const { state, reader, calls, clock, signal } = run;
+  let counters: Counters = new Map();
+  return async ({ evidence, observation: { findings } }: Observed): Promise<string | undefined> => {
+    const machine = peekResource(state, Machine, id);
+    const exits = machine && findings.length > 0
+      ? await attempt(calls.talos.readServiceExits(await findTarget(machine, reader), { signal }))
+      : undefined;
+    const pods = typeof evidence.components === "string" ? [] : evidence.components.staticPods;
+    const sample = { findings, pods, exits: exits instanceof Error ? undefined : exits };
+    counters = countExits(counters, sample, clock.nowMs());
+    return findCrashLoop(counters, tolerated);
+  };
+}
+
 /** Why the node does not pass; empty if it does. */
 async function findFailure(run: Rollout, id: string, mark: Mark, scope: Scope): Promise<string> {
   const { calls, clock, reader, signal, marker } = run;
@@ -91,9 +114,13 @@ async function findFailure(run: Rollout, id: string, mark: Mark, scope: Scope): 
     baseline: slot?.baseline,
   };
   const check = createStabilityCheck({ ...calls, clock });
+  const findLooping = watchExits(run, id, question.tolerated);
   const endMs = clock.nowMs() + (mark.boot === "" ? FAILED_MS : LOST_MS);
   const failure = await poll(run, async () => {
-    const { verdict, series, evidence } = await check(id, question, reader, signal);
+    const assessment = await check(id, question, reader, signal);
+    const { verdict, series, evidence } = assessment;
+    const looping = await findLooping(assessment);
+    if (looping) return { reason: `${looping} keeps exiting`, endMs: -Infinity, pauseMs: 0 };
     // The evicted pods may have no other place, and the gate waits for them.
     if (series.progress.noWorse || evidence.live?.status?.ready) await marker.uncordon([id]);
     const reason = verdict.isPassed ? verdict.awaited ?? "" : verdict.reason;

@@ -14,6 +14,8 @@ import {
 } from "./report.ts";
 import { createMask } from "./secrets.ts";
 
+type Mask = ReturnType<typeof createMask>;
+
 export interface ReportParts {
   readonly nodes: readonly Pick<
     LiveNode,
@@ -24,16 +26,22 @@ export interface ReportParts {
   readonly diffs: readonly NodeDiff[];
   /** The IDs of the findings that the user accepts. */
   readonly accepted: ReadonlySet<string>;
+  /** For a caller that has the result of {@linkcode maskOf} already. */
+  readonly mask?: Mask;
 }
 
-export function assembleReport(
-  { nodes, proposal, sections, diffs, accepted }: ReportParts,
-): CheckReport {
+/** Masks the secrets of the nodes and of a proposal. */
+export function maskOf(nodes: ReportParts["nodes"], proposal: Proposal | undefined): Mask {
   const rendered = proposal?.rendering?.files.map(({ text }) => text) ?? [];
-  const mask = createMask(
+  return createMask(
     [...new Set([...nodes.map(({ config }) => config), ...rendered])],
     proposal?.secrets ?? [],
   );
+}
+
+export function assembleReport(
+  { nodes, proposal, sections, diffs, accepted, mask = maskOf(nodes, proposal) }: ReportParts,
+): CheckReport {
   return {
     nodes: nodes.map(({ name, address, role, talosVersion: talos }) => (
       { name, address, role, talos }
