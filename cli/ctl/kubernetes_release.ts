@@ -6,7 +6,6 @@ import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import type { ConnectOptions } from "./connect.ts";
 import { commandGroup, serverCommand } from "./options.ts";
 
-const POLL_MS = 100;
 const TIMEOUT_MS = 60_000;
 
 const HOW_TO_LIST = '"batuta ctl get kubernetesversions" lists the offered versions.';
@@ -29,8 +28,7 @@ export function kubernetesReleaseCommand(): CommandUnknownOpts {
 
 async function runRelease(word: string, withdrawn: boolean, options: ConnectOptions) {
   const { withState } = await import("./connect.ts");
-  const { systemClock } = await import("../../lib/base/clock.ts");
-  const { CodedError } = await import("../../lib/base/errors.ts");
+  const { waitFor } = await import("./wait.ts");
   const { findResource, putResource } = await import("../../lib/cosi/typed.ts");
   const { KubernetesRelease } = await import("../../resources/kubernetes/kubernetes_release.ts");
   const { KubernetesVersion } = await import("../../resources/kubernetes/upgrade.ts");
@@ -38,13 +36,11 @@ async function runRelease(word: string, withdrawn: boolean, options: ConnectOpti
   await withState(options, async (state) => {
     const wasOffered = await findResource(state, KubernetesVersion, id) !== undefined;
     await putResource(state, KubernetesRelease, { id, spec: { withdrawn } });
-    const untilMs = Date.now() + TIMEOUT_MS;
-    while ((await findResource(state, KubernetesVersion, id) === undefined) !== withdrawn) {
-      if (Date.now() > untilMs) {
-        throw new CodedError("deadlineExceeded", "The change is stored, but not in effect yet");
-      }
-      await systemClock.sleep(POLL_MS);
-    }
+    await waitFor(state, {
+      untilMs: Date.now() + TIMEOUT_MS,
+      timeout: "The change is stored, but not in effect yet",
+      isReached: async (state) => !await findResource(state, KubernetesVersion, id) === withdrawn,
+    });
     const note = withdrawn && !wasOffered ? "; the server did not offer it before either" : "";
     console.log(`Kubernetes ${id} is ${withdrawn ? "withdrawn" : "offered"}${note}`);
   });

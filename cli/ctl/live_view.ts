@@ -3,10 +3,10 @@
 /** Watches several resource types at once, for commands that show live progress. @module */
 
 import { systemClock } from "../../lib/base/clock.ts";
-import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import { codeOf } from "../../lib/base/errors.ts";
 import { backoffMs } from "../../lib/base/retry.ts";
-import type { LiveView, Ref, Resource, ResourceType } from "../../lib/cosi/resource.ts";
-import type { Selection, State, StateEvent } from "../../lib/cosi/state/state.ts";
+import type { LiveView, Resource, ResourceType } from "../../lib/cosi/resource.ts";
+import type { Selection, State } from "../../lib/cosi/state/state.ts";
 import type { Calls } from "../../lib/rpc/client.ts";
 import { channelOf, type RemoteState } from "../../lib/cosi/remote/client.ts";
 import { decoded } from "../../lib/cosi/typed.ts";
@@ -21,16 +21,16 @@ export function isServerAway(error: unknown): boolean {
   return ["unavailable", "unimplemented", "internal", "unknown"].includes(codeOf(error) ?? "");
 }
 
-/** A state whose reads wait for a restarting server, until a time or until the signal aborts. */
-export function acrossRestarts(state: State, untilMs: number, signal?: AbortSignal): RemoteState {
+/** A state whose reads wait for a restarting server, until a time. */
+export function acrossRestarts(state: State, untilMs: number): RemoteState {
   const retried = async <T>(read: () => Promise<T>): Promise<T> => {
     for (let attempt = 1;; attempt++) {
       try {
         return await read();
       } catch (error) {
-        if (!isServerAway(error) || Date.now() >= untilMs || signal?.aborted) throw error;
+        if (!isServerAway(error) || Date.now() >= untilMs) throw error;
       }
-      await systemClock.sleep(backoffMs(attempt, BACKOFF), signal);
+      await systemClock.sleep(backoffMs(attempt, BACKOFF));
     }
   };
   // The calls that go through a state's channel only resolve names and read lists.
@@ -72,7 +72,6 @@ export async function followTypes(
   types: Types,
   changed: (view: LiveView) => void,
   signal: AbortSignal,
-  onAway?: () => void,
 ): Promise<void> {
   const all = new Map<ResourceType, ReadonlyMap<string, Resource<ResourceType>>>();
   // The cast is safe: each map holds only resources of the type that is its key.
@@ -96,7 +95,7 @@ export async function followTypes(
           }
           if (all.size === types.length) changed(view);
         }
-      }, onAway)
+      })
     ),
   );
 }
@@ -143,64 +142,5 @@ export async function* framesOf<T>(
     }
   } finally {
     stop.abort();
-  }
-}
-
-/** Runs `wait`, and aborts its signal when it has ended or the time is over. */
-export async function withTimeout<T>(
-  timeoutMs: number,
-  operation: string,
-  wait: (signal: AbortSignal) => Promise<T>,
-): Promise<T> {
-  const stop = new AbortController();
-  const expire = async (): Promise<never> => {
-    await systemClock.sleep(timeoutMs, stop.signal);
-    const message = `${operation} did not finish in time; it continues on the server`;
-    throw new CodedError("deadlineExceeded", message);
-  };
-  try {
-    // A timer rings at once if its delay exceeds 31 bits.
-    return await Promise.race([wait(stop.signal), ...timeoutMs < 2 ** 31 ? [expire()] : []]);
-  } finally {
-    stop.abort();
-  }
-}
-
-const CHECK_MS = 250;
-
-/**
- * Repeats a check until it passes; `false` if the time is over first. The check's state watches
- * each resource that it gets, so a repetition makes no call.
- */
-export async function waitFor(
-  state: State,
-  untilMs: number,
-  check: (watched: State) => Promise<boolean>,
-): Promise<boolean> {
-  const watches = new Map<string, Frames<StateEvent>>();
-  const watch = (ref: Ref): Frames<StateEvent> =>
-    framesOf((changed, signal) =>
-      keepOpen(signal, () => Date.now() < untilMs, async () => {
-        for await (const events of await state.watch(ref, { signal })) {
-          events.filter(({ type }) => type !== "errored" && type !== "noop").forEach(changed);
-        }
-      })
-    );
-  const get: State["get"] = async (ref) => {
-    const key = `${ref.type} "${ref.id}"`;
-    const frames = watches.get(key) ?? watch(ref);
-    watches.set(key, frames);
-    const { type, resource }: StateEvent = (await frames.next()).value.view;
-    if (type === "destroyed") throw new CodedError("notFound", `${key} does not exist`);
-    return resource;
-  };
-  try {
-    while (!await check({ ...state, get })) {
-      if (Date.now() >= untilMs) return false;
-      await systemClock.sleep(CHECK_MS);
-    }
-    return true;
-  } finally {
-    for (const frames of watches.values()) await frames.return(undefined);
   }
 }

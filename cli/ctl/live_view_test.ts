@@ -2,12 +2,11 @@
 
 import { deepStrictEqual, rejects } from "node:assert/strict";
 import { CodedError, type ErrorCode } from "../../lib/base/errors.ts";
-import { createState, openState } from "../../lib/cosi/state/core.ts";
-import { type State } from "../../lib/cosi/state/state.ts";
+import { openState } from "../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
-import { findResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
+import { putResource } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { followTypes, waitFor } from "./live_view.ts";
+import { followTypes } from "./live_view.ts";
 
 /** The clusters that a follower sees first, if its first watches fail with these codes. */
 async function firstView(failures: ErrorCode[]): Promise<string[]> {
@@ -34,22 +33,4 @@ async function firstView(failures: ErrorCode[]): Promise<string[]> {
 Deno.test("followTypes() waits for a server that restarts before the first watch", async () => {
   deepStrictEqual(await firstView(["unavailable", "unimplemented"]), ["one"]);
   await rejects(firstView(["permissionDenied"]), /refused/);
-});
-
-Deno.test("waitFor() sees a deletion that happened while the server was away", async () => {
-  const state = createState({ store: openMemoryStore() }, []);
-  await putResource(state, Cluster, { id: "prod", spec: {} });
-  const crash = new AbortController();
-  let calls = 0;
-  const watch: State["watch"] = async (ref, options) => {
-    if (++calls !== 2) return await state.watch(ref, calls === 1 ? crash : options);
-    await removeResource(state, Cluster, "prod");
-    throw new CodedError("unavailable", "The server is starting");
-  };
-  const isGone = await waitFor({ watch } as State, Infinity, async (watched) => {
-    const cluster = await findResource(watched, Cluster, "prod");
-    crash.abort();
-    return cluster === undefined;
-  });
-  deepStrictEqual([isGone, calls], [true, 3]);
 });

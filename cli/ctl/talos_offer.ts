@@ -2,7 +2,6 @@
 
 /** Writes or deletes the opt-in to a Talos version, and waits for the offered versions. @module */
 
-import { systemClock } from "../../lib/base/clock.ts";
 import { CodedError } from "../../lib/base/errors.ts";
 import type { Resource } from "../../lib/cosi/resource.ts";
 import type { State } from "../../lib/cosi/state/state.ts";
@@ -12,10 +11,10 @@ import { isUnknownTalos } from "../../resources/talos/minors.ts";
 import { TalosRelease } from "../../resources/talos/talos_release.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { type ConnectOptions, withState } from "./connect.ts";
+import { waitFor } from "./wait.ts";
 
 type Offers = readonly Resource<typeof OfferedTalosVersion>[];
 
-const POLL_MS = 100;
 const TIMEOUT_MS = 60_000;
 
 /** Runs `talos-release offer`. */
@@ -76,12 +75,13 @@ async function waitForOffers(
   isDone: (offers: Offers) => boolean,
   advice: string,
 ): Promise<Offers> {
-  const untilMs = systemClock.nowMs() + TIMEOUT_MS;
-  while (systemClock.nowMs() < untilMs) {
-    const offers = (await findResources(state, OfferedTalosVersion))
-      .filter((offer) => talosOf(offer).startsWith(`${minor}.`));
-    if (isDone(offers)) return offers;
-    await systemClock.sleep(POLL_MS);
-  }
-  throw new CodedError("deadlineExceeded", `The change is stored, but not in effect: ${advice}`);
+  return await waitFor(state, {
+    untilMs: Date.now() + TIMEOUT_MS,
+    timeout: `The change is stored, but not in effect: ${advice}`,
+    async isReached(state) {
+      const all = await findResources(state, OfferedTalosVersion);
+      const offers = all.filter((offer) => talosOf(offer).startsWith(`${minor}.`));
+      return isDone(offers) && offers;
+    },
+  });
 }

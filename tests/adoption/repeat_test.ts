@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { readAccess } from "../../cli/ctl/adoption/access.ts";
 import { applyWithoutReboot, findNodes } from "../../cli/ctl/adoption/nodes.ts";
-import { waitFor } from "../../cli/ctl/live_view.ts";
+import { waitFor } from "../../cli/ctl/wait.ts";
 import { hashText } from "../../controllers/config/config_hash.ts";
 import { createResource, findResource, findResources } from "../../lib/cosi/typed.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
@@ -87,15 +87,18 @@ async function reconnects(site: Site, old: string): Promise<void> {
   assert.deepEqual(site.configs(), before);
   await adopt(site, {});
   assert.equal(site.configs()[0], before[0]);
-  const isReported = await waitFor(site.server.state, Date.now() + DEADLINE_MS, async (state) => {
-    const status = await findResource(
-      state,
-      ClusterMachineConfigStatus,
-      site.machines[1]?.uuid ?? "",
-    );
-    return status?.spec.drift?.sha256 === hashText(site.configs()[1] ?? "");
+  await waitFor(site.server.state, {
+    untilMs: Date.now() + DEADLINE_MS,
+    timeout: "The server has not read the node again",
+    async isReached(state) {
+      const status = await findResource(
+        state,
+        ClusterMachineConfigStatus,
+        site.machines[1]?.uuid ?? "",
+      );
+      return status?.spec.drift?.sha256 === hashText(site.configs()[1] ?? "");
+    },
   });
-  assert.ok(isReported, "the server reads the node again");
   const diff = `machine diff ${site.machines[1]?.uuid}`;
   await expectOutput(site, diff, /^# nothing is pending\n# drift[^]*^\+ +old: files$/m);
 }

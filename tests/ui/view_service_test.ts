@@ -5,7 +5,8 @@ import type { Signer } from "../../access/signature/signer.ts";
 import { codeOf } from "../../lib/base/errors.ts";
 import { progressFrames } from "../../cli/ctl/answers.ts";
 import { explain } from "../../cli/ctl/explain/explain.ts";
-import { firstFrame, waitFor } from "../../cli/ctl/live_view.ts";
+import { firstFrame } from "../../cli/ctl/live_view.ts";
+import { waitFor } from "../../cli/ctl/wait.ts";
 import { refOf } from "../../lib/cosi/resource.ts";
 import type { State } from "../../lib/cosi/state/state.ts";
 import { poll } from "../../lib/cosi/testing_until.ts";
@@ -213,17 +214,22 @@ const STEPS: Record<string, (server: Secured, fleet: LargeFleet) => Promise<void
     const { calls, connection } = countCalls(server, await server.as("admin", "Admin"));
     const exists = async (state: State) => !!await findResource(state, ConfigPatch, "awaited");
     let checks = 0;
-    ok(
-      await waitFor(connection.state, Infinity, async (state) => {
+    await waitFor(connection.state, {
+      untilMs: Infinity,
+      timeout: "",
+      async isReached(state) {
         if (++checks === 3) {
           await putResource(server.state, ConfigPatch, { id: "awaited", spec: {} });
         }
         return await exists(state);
-      }),
-    );
+      },
+    });
     deepStrictEqual([checks >= 3, calls()], [true, 1]);
     await removeResource(server.state, ConfigPatch, "awaited");
-    strictEqual(await waitFor(connection.state, 0, exists), false);
+    await rejects(
+      waitFor(connection.state, { untilMs: 0, timeout: "late", isReached: exists }),
+      /late/,
+    );
   },
 
   async "a change is announced only to those who may read it"(

@@ -13,7 +13,8 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import type { Channel } from "../../../lib/rpc/channel.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import type { ReadNode } from "./nodes.ts";
-import { isServerAway, waitFor } from "../live_view.ts";
+import { isServerAway } from "../live_view.ts";
+import { waitFor } from "../wait.ts";
 
 /** The server that adopts a cluster. */
 export interface AdoptingServer {
@@ -49,7 +50,7 @@ export async function waitUntil(
 ): Promise<void> {
   let [shown, showAtMs] = ["", Date.now() + SHOW_WAIT_AFTER_MS];
   let reason: string | undefined;
-  const isDone = await waitFor(state, untilMs, async (watched) => {
+  const isReached = async (watched: State): Promise<boolean> => {
     reason = await whyWait(watched).catch((error) => {
       if (isServerAway(error)) return formatError(error);
       throw error;
@@ -59,8 +60,8 @@ export async function waitUntil(
       [shown, showAtMs] = [reason, Date.now() + SHOW_WAIT_AFTER_MS];
     }
     return reason === undefined;
-  });
-  if (!isDone) throw new CodedError("deadlineExceeded", `Timed out: ${reason}`);
+  };
+  await waitFor(state, { untilMs, isReached, timeout: () => `Timed out: ${reason}` });
 }
 
 /** Waits until the server has removed a cluster that is being torn down. */

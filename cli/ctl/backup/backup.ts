@@ -4,8 +4,7 @@
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import { oneLine } from "../../../lib/base/words.ts";
-import { putResource } from "../../../lib/cosi/typed.ts";
-import type { ServerBackupStatusSpec } from "../../../proto/gen/batuta/durability_pb.ts";
+import { findResource, putResource } from "../../../lib/cosi/typed.ts";
 import { EtcdBackupS3Config, S3_CONFIG_ID } from "../../../resources/backup/backup_store.ts";
 import {
   SERVER_BACKUP_ID as id,
@@ -14,9 +13,9 @@ import {
 } from "../../../resources/backup/server_backup.ts";
 import { readS3Credentials } from "../../s3_credentials.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { followTypes, withTimeout } from "../live_view.ts";
 import { readTimeout } from "../usage.ts";
 import { usageError } from "../../usage.ts";
+import { unfinished, waitFor } from "../wait.ts";
 
 /** Requests a backup and waits for the result. */
 export async function runServerBackup(
@@ -27,24 +26,21 @@ export async function runServerBackup(
   const timeoutMs = readTimeout(options.timeout);
   await withState(options, async (state) => {
     await putResource(state, ServerBackupRequest, { id, spec: { request: crypto.randomUUID() } });
-    const { promise, resolve, reject } = Promise.withResolvers<ServerBackupStatusSpec>();
-    // A later request of someone else includes this one.
-    const { error, warning, location, lastBackup } = await withTimeout(
-      timeoutMs,
-      "The backup",
-      (signal) => {
-        followTypes(state, [[ServerBackupRequest], [ServerBackupStatus]], (view) => {
-          const asked = view(ServerBackupRequest).get(id)?.spec.request;
-          const status = view(ServerBackupStatus).get(id)?.spec;
-          if (asked === undefined) {
-            reject(
-              new CodedError("unavailable", "The server restarted during the backup; try again"),
-            );
-          } else if (status?.request === asked && !status.isRunning) resolve(status);
-        }, signal).catch(reject);
-        return promise;
+    const status = await waitFor(state, {
+      untilMs: Date.now() + timeoutMs,
+      timeout: unfinished("The backup"),
+      async isReached(state) {
+        // A later request of someone else includes this one.
+        const asked = (await findResource(state, ServerBackupRequest, id))?.spec.request;
+        if (asked === undefined) return "lost";
+        const found = (await findResource(state, ServerBackupStatus, id))?.spec;
+        return found?.request === asked && !found.isRunning && found;
       },
-    );
+    });
+    if (status === "lost") {
+      throw new CodedError("unavailable", "The server restarted during the backup; try again");
+    }
+    const { error, warning, location, lastBackup } = status;
     if (error !== "") throw new CodedError("unavailable", oneLine(error));
     console.log(`backup of the server created and verified: ${location}/${lastBackup}`);
     if (warning !== "") console.error(oneLine(warning));

@@ -16,13 +16,13 @@ import {
 import { ANNOTATION_BACKUP_REQUEST, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { getCluster } from "./list.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { followCluster } from "./follow.ts";
 import { createTable } from "../output/table.ts";
 import { oneLine } from "../../../lib/base/words.ts";
-import { withTimeout } from "../live_view.ts";
 import { readTimeout } from "../usage.ts";
 import { print, timeOrNull } from "../output/print.ts";
 import { isData, type OutputOptions } from "../output/formats.ts";
+import { unfinished, waitFor } from "../wait.ts";
+import { whileRunning } from "./running.ts";
 
 /** Requests a backup and waits for the result. */
 export async function runClusterBackup(
@@ -40,19 +40,22 @@ export async function runClusterBackup(
     });
     const asked = await findResource(state, EtcdManualBackup, id);
     const askedMs = asked === undefined ? 0 : writtenMs(asked.metadata);
-    const { error, backup } = await withTimeout(
-      timeoutMs,
-      "The backup",
-      (signal) =>
-        followCluster(state, id, [EtcdBackupStatus, EtcdBackup], (view) => {
-          const { metadata, spec } = view(EtcdBackupStatus).get(id) ?? {};
-          const isTaken = Number(metadata?.annotations[ANNOTATION_BACKUP_REQUEST]) >= askedMs;
-          if (spec === undefined || !isTaken || spec.status === Status.Running) return undefined;
-          if (spec.status === Status.Error) return { error: spec.error, backup: undefined };
-          const backup = view(EtcdBackup).get(`${id}-${spec.lastBackupTime?.seconds}`);
-          return backup && { error: spec.error, backup };
-        }, signal),
-    );
+    const { error, backup } = await waitFor(state, {
+      untilMs: Date.now() + timeoutMs,
+      timeout: unfinished("The backup"),
+      isReached: whileRunning(id, async (state) => {
+        const { metadata, spec } = await findResource(state, EtcdBackupStatus, id) ?? {};
+        const isTaken = Number(metadata?.annotations[ANNOTATION_BACKUP_REQUEST]) >= askedMs;
+        if (spec === undefined || !isTaken || spec.status === Status.Running) return undefined;
+        if (spec.status === Status.Error) return { error: spec.error, backup: undefined };
+        const backup = await findResource(
+          state,
+          EtcdBackup,
+          `${id}-${spec.lastBackupTime?.seconds}`,
+        );
+        return backup && { error: spec.error, backup };
+      }),
+    });
     if (backup === undefined) throw new CodedError("unavailable", oneLine(error));
     console.log(`backup of ${id} created and verified: ${rowOf(backup).join("  ")}`);
     if (error !== "") console.error(oneLine(error));

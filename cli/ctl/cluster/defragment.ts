@@ -5,7 +5,7 @@
 import { CodedError } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { oneLine } from "../../../lib/base/words.ts";
-import { findResources, putResource, selectionOf } from "../../../lib/cosi/typed.ts";
+import { findResource, findResources, putResource, selectionOf } from "../../../lib/cosi/typed.ts";
 import { formatSize } from "../../../lib/lang/size.ts";
 import type { EtcdDefragmentationResult } from "../../../proto/gen/batuta/etcd_database_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -16,12 +16,12 @@ import {
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { withTimeout } from "../live_view.ts";
 import { readHostNames } from "../machine/name.ts";
 import { readTimeout } from "../usage.ts";
-import { followCluster } from "./follow.ts";
 import { getCluster } from "./list.ts";
 import { type DryRunOptions, planDryRun, writeOf } from "../plan/dry_run.ts";
+import { unfinished, waitFor } from "../wait.ts";
+import { whileRunning } from "./running.ts";
 
 interface DefragmentOptions extends ConnectOptions, ConfirmOptions, DryRunOptions {
   readonly now?: boolean;
@@ -73,9 +73,11 @@ export async function runClusterDefragment(
     await putResource(state, EtcdDefragmentation, { id, spec });
     const printed = new Set<string>();
     let isStored = false;
-    const follow = (signal: AbortSignal) =>
-      followCluster(state, id, [EtcdDefragmentationStatus], (view, say) => {
-        const status = view(EtcdDefragmentationStatus).get(id)?.spec;
+    const { run, error, hasDisarmed } = await waitFor(state, {
+      untilMs: Date.now() + timeoutMs,
+      timeout: unfinished("The defragmentation"),
+      isReached: whileRunning(id, async (state, say) => {
+        const status = (await findResource(state, EtcdDefragmentationStatus, id))?.spec;
         isStored ||= status?.request === request;
         if (status === undefined || !isStored) return undefined;
         for (const result of status.results) {
@@ -86,8 +88,8 @@ export async function runClusterDefragment(
         if (status.run === undefined || !options.wait) return status;
         if (status.run.reason !== "") say(names.inText(status.run.reason));
         return undefined;
-      }, signal);
-    const { run, error, hasDisarmed } = await withTimeout(timeoutMs, "The defragmentation", follow);
+      }),
+    });
     if (cancel) return console.log(`the etcd of cluster ${id} is not being defragmented`);
     if (run !== undefined) {
       const command = sh`batuta ctl explain cluster ${id}`;

@@ -103,7 +103,7 @@ export async function followProgress(
       findStalled(operations.filter((operation) => isOfGoal(operation, goal))),
   }, display);
   if (ending.outcome !== "timedOut") return checkEnding(ending, "The operation", cluster);
-  const [blocker] = goal.state === "ready" ? ending.progress.blockers : [];
+  const [blocker] = goal.state === "ready" ? ending.view.blockers : [];
   const cause = blocker ? ` (${oneLine(names.inText(blocker.message))})` : "";
   throw new CodedError(
     "deadlineExceeded",

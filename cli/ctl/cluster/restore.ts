@@ -25,11 +25,12 @@ import { getCluster } from "./list.ts";
 import { confirm, type ConfirmOptions, willAsk } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { findLateness } from "../deadline.ts";
-import { followCluster } from "./follow.ts";
 import { type HostNames, readHostNames, resolveMachine } from "../machine/name.ts";
 import { readList } from "../usage.ts";
 import { oneLine, wordsOf } from "../../../lib/base/words.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { unfinished, waitFor } from "../wait.ts";
+import { whileRunning } from "./running.ts";
 
 interface RestoreOptions extends ConnectOptions, ConfirmOptions {
   readonly dryRun?: boolean;
@@ -46,6 +47,8 @@ type RecoveryRequest = Pick<
 >;
 
 const LATEST = "latest";
+const CONTROLLER = "backup.EtcdRecoveryStatusController";
+const WITHOUT_LIMIT = { untilMs: Infinity, timeout: unfinished("The etcd restore") };
 
 /** Restores etcd from a backup or, without a backup, from a surviving member. */
 export async function runClusterRestore(
@@ -161,16 +164,18 @@ async function ask(
     spec: { ...recovery, request },
     labels: { [LABEL_CLUSTER]: id },
   });
-  const answer = await followCluster(state, id, [EtcdRecovery, EtcdRecoveryStatus], (view) => {
-    const given = view(EtcdRecoveryStatus).get(id)?.spec.answer;
-    if (given?.request === request) return given;
-    return view(EtcdRecovery).get(id)?.spec.request === request ? undefined : "replaced" as const;
+  return await waitFor(state, {
+    ...WITHOUT_LIMIT,
+    isReached: whileRunning(id, async (state) => {
+      const given = (await findResource(state, EtcdRecoveryStatus, id))?.spec.answer;
+      if (given?.request === request) return given;
+      if ((await findResource(state, EtcdRecovery, id))?.spec.request === request) return undefined;
+      throw new CodedError(
+        "conflict",
+        `Another etcd restore request replaced this one: see "${sh`batuta ctl get etcdrecoverystatus ${id} -o yaml`}"`,
+      );
+    }),
   });
-  if (answer !== "replaced") return answer;
-  throw new CodedError(
-    "conflict",
-    `Another etcd restore request replaced this one: see "${sh`batuta ctl get etcdrecoverystatus ${id} -o yaml`}"`,
-  );
 }
 
 function requireAccepted(id: string, { problems }: EtcdRecoveryAnswer, names: HostNames): void {
@@ -182,21 +187,25 @@ function requireAccepted(id: string, { problems }: EtcdRecoveryAnswer, names: Ho
 }
 
 async function follow(state: State, id: string, names: HostNames): Promise<void> {
-  const end = await followCluster(state, id, [EtcdRecoveryStatus], (view, say) => {
-    const run = view(EtcdRecoveryStatus).get(id)?.spec;
-    if (run === undefined || run.phase === Phase.DONE || run.phase === Phase.ABANDONED) return run;
-    const wait = view(ControllerWait).get(`backup.EtcdRecoveryStatusController/${id}`)?.spec;
-    const reason = wait?.state === "failing" ? wait.reason : run.reason;
-    say(`${wordsOf(Phase[run.phase])}${reason && `: ${names.inText(reason)}`}`);
-    const late = findLateness(view(ControllerWait).values(), EtcdRecoveryStatus, id);
-    return late && [reason, late].filter(Boolean).join("; ");
+  let reason = "";
+  const end = await waitFor(state, {
+    ...WITHOUT_LIMIT,
+    isReached: whileRunning(id, async (state, say) => {
+      const run = (await findResource(state, EtcdRecoveryStatus, id))?.spec;
+      if (run === undefined || run.phase === Phase.DONE || run.phase === Phase.ABANDONED) {
+        return run;
+      }
+      const wait = await findResource(state, ControllerWait, `${CONTROLLER}/${id}`);
+      reason = wait?.spec.state === "failing" ? wait.spec.reason : run.reason;
+      say(`${wordsOf(Phase[run.phase])}${reason && `: ${names.inText(reason)}`}`);
+      return undefined;
+    }),
+    findStop: (state) =>
+      findLateness(state, { cluster: id, type: EtcdRecoveryStatus, id }, (late) => {
+        const cause = oneLine(names.inText([reason, late].filter(Boolean).join("; ")));
+        return `The etcd restore needs a person: ${cause}; it continues on the server`;
+      }),
   });
-  if (typeof end === "string") {
-    throw new CodedError(
-      "failedPrecondition",
-      `The etcd restore needs a person: ${oneLine(names.inText(end))}; it continues on the server`,
-    );
-  }
   if (end.phase === Phase.ABANDONED) {
     throw new CodedError(
       "aborted",

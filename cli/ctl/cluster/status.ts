@@ -76,7 +76,7 @@ export async function runClusterStatus(
         if (text !== printed) writeOutput(printed = text);
       }
     }
-    const { outcome, progress, cause } = await followRollout({ state, channel }, cluster, {
+    const { outcome, view: progress, cause } = await followRollout({ state, channel }, cluster, {
       untilMs,
       isReached: ({ phase, blockers }) =>
         !isLive || phase === "" || !watch && blockers.length === 0,

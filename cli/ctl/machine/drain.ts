@@ -1,19 +1,17 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** `batuta ctl machine cordon`, `uncordon` and `drain`, and the wait for a stored request. @module */
+/** `batuta ctl machine cordon`, `uncordon` and `drain`, and the goal of a stored request. @module */
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { oneLine } from "../../../lib/base/words.ts";
 import type { SpecOf } from "../../../lib/cosi/resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
-import { findResource, findResources, selectionOf } from "../../../lib/cosi/typed.ts";
+import { findResource } from "../../../lib/cosi/typed.ts";
 import { MachineDisruptionSpec_Step as Step } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
-import { DEADLINE_GRACE_MS, findLateness } from "../deadline.ts";
-import { systemClock } from "../../../lib/base/clock.ts";
+import { findLateness } from "../deadline.ts";
 import type { ConnectOptions } from "../connect.ts";
 import { acrossRestarts } from "../live_view.ts";
 import { readTimeout } from "../usage.ts";
@@ -22,8 +20,7 @@ import { withMachine } from "./operations.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { type DryRunOptions, printDryRun } from "../plan/dry_run.ts";
 import { acceptedOf, type DowntimeOptions } from "../plan/downtime.ts";
-
-const POLL_MS = 1_000;
+import { unfinished, waitFor } from "../wait.ts";
 
 /** Cordons or uncordons a machine's node. */
 export async function runMachineCordon(
@@ -60,7 +57,7 @@ export async function runMachineDrain(
     if (dryRun) return printDryRun(`drain machine ${word}`, effects);
     console.log(`machine ${word}: ${oneLine(effects.join("; "))}`);
     if (!options.wait) return;
-    await followRequests(state, [machine], untilMs, (request, disruption) => {
+    await awaitRequest(state, machine, untilMs, (request, disruption) => {
       if (request === undefined) {
         throw new CodedError("aborted", `The drain of machine "${word}" was withdrawn`);
       }
@@ -90,58 +87,44 @@ export const isRebootOver: IsDone = (request, disruption) =>
   request === undefined && disruption?.reboot === undefined;
 
 /**
- * Waits until the requests of some machines are done, and prints each new reason to wait once.
+ * Waits until the request of a machine is done, and prints each new reason to wait once.
  *
- * @param stopsForPerson Also fail at a reason that requires action, although it may end by itself.
+ * @param stopsForPerson Also stop at a reason that requires action, although it may end by itself.
  */
-export async function followRequests(
-  connection: State,
-  machines: readonly string[],
+export async function awaitRequest(
+  state: State,
+  id: string,
   untilMs: number,
   isDone: IsDone,
   stopsForPerson = false,
 ): Promise<void> {
-  const state = acrossRestarts(connection, untilMs);
-  const names = await readHostNames(state);
-  const open = new Set(machines);
+  const names = await readHostNames(acrossRestarts(state, untilMs));
   const printed = new Set<string>();
-  const graceEndMs = Date.now() + DEADLINE_GRACE_MS;
-  const isLate = async (id: string, cluster = ""): Promise<boolean> => {
-    if (Date.now() < graceEndMs) return false;
-    const ofCluster = selectionOf({ [LABEL_ITEM_ID]: cluster });
-    const waits = await findResources(state, ControllerWait, ofCluster);
-    return findLateness(waits, DisruptionRequest, id) !== undefined;
+  const isOver = async (state: State): Promise<boolean> => {
+    const request = await findResource(state, DisruptionRequest, id);
+    const disruption = (await findResource(state, MachineDisruption, id))?.spec;
+    const spec = request?.metadata.phase === "running" ? request.spec : undefined;
+    if (await isDone(spec, disruption, state)) return true;
+    const { step, reason = "" } = disruption ?? {};
+    const line = step === Step.QUEUED ? reason : `${id}: ${reason}`;
+    if (reason !== "" && !printed.has(line)) console.log(`  ${oneLine(names.inText(line))}`);
+    printed.add(line);
+    return false;
   };
-  for (;;) {
-    for (const id of open) {
-      const request = await findResource(state, DisruptionRequest, id);
-      const { metadata, spec: disruption } = await findResource(state, MachineDisruption, id) ?? {};
-      const spec = request?.metadata.phase === "running" ? request.spec : undefined;
-      if (await isDone(spec, disruption, state)) {
-        open.delete(id);
-      } else if (disruption?.reason) {
-        const line = disruption.step === Step.QUEUED
-          ? disruption.reason
-          : `${id}: ${disruption.reason}`;
-        if (!printed.has(line)) console.log(`  ${oneLine(names.inText(line))}`);
-        printed.add(line);
-        const needsPerson = findReason(disruption.reasonCode)?.severity === "actionRequired";
-        if (stopsForPerson && needsPerson || await isLate(id, metadata?.labels[LABEL_CLUSTER])) {
-          const message = oneLine(
-            names.inText(`Machine ${id} needs a person: ${disruption.reason}`),
-          );
-          throw new CodedError("failedPrecondition", `${message}; the request stays on the server`);
-        }
-      }
-    }
-    const [first] = open;
-    if (first === undefined) return;
-    if (Date.now() >= untilMs) {
-      throw new CodedError(
-        "deadlineExceeded",
-        `The timeout has expired, and the server continues; see "${sh`batuta ctl explain machine ${first}`}"`,
-      );
-    }
-    await systemClock.sleep(POLL_MS);
-  }
+  await waitFor(state, {
+    untilMs,
+    timeout: unfinished("The request", sh`batuta ctl explain machine ${id}`),
+    // Separate watches may disagree for a moment, so direct reads confirm the end.
+    isReached: async (watched) => await isOver(watched) && await isOver(state),
+    async findStop(state) {
+      const { metadata, spec } = await findResource(state, MachineDisruption, id) ?? {};
+      if (!spec?.reason) return undefined;
+      const message = oneLine(names.inText(`Machine ${id} needs a person: ${spec.reason}`)) +
+        "; the request stays on the server";
+      const needsPerson = findReason(spec.reasonCode)?.severity === "actionRequired";
+      if (stopsForPerson && needsPerson) return { message };
+      const cluster = metadata?.labels[LABEL_CLUSTER] ?? "";
+      return await findLateness(state, { cluster, type: DisruptionRequest, id }, () => message);
+    },
+  });
 }

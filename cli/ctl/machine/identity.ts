@@ -2,9 +2,8 @@
 
 /** `batuta ctl machine revoke`, `reset-token` and `split`. @module */
 
-import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
-import { refOf } from "../../../lib/cosi/resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { findResource, putResource } from "../../../lib/cosi/typed.ts";
 import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
@@ -16,6 +15,7 @@ import { createClient } from "../../../lib/rpc/client.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { readHostNames, resolveMachine } from "./name.ts";
 import { type DryRunOptions, planDryRun, printDryRun, writeOf } from "../plan/dry_run.ts";
+import { waitFor } from "../wait.ts";
 
 /** The timeout for the server to remove a WireGuard peer. */
 const DISCONNECT_TIMEOUT_MS = 30_000;
@@ -39,7 +39,12 @@ export function runMachineRevoke(
       );
       return;
     }
-    await peerIsGone(state, id);
+    await waitFor(state, {
+      untilMs: Date.now() + DISCONNECT_TIMEOUT_MS,
+      timeout: `Machine "${id}" is revoked, but still connected to the server: ` +
+        `see "${sh`batuta ctl explain link ${id}`}"`,
+      isReached: async (state) => !await findResource(state, LinkStatus, id),
+    });
     console.log(
       `machine ${
         (await readHostNames(state, [id])).withUuid(id)
@@ -53,21 +58,6 @@ export function runMachineRevoke(
       console.log(`the machine is still a member of cluster "${cluster}" and has its secrets`);
     }
   });
-}
-
-async function peerIsGone(state: State, id: string): Promise<void> {
-  const signal = AbortSignal.timeout(DISCONNECT_TIMEOUT_MS);
-  try {
-    for await (const events of await state.watch(refOf(LinkStatus, id), { signal })) {
-      if (events.at(-1)?.type === "destroyed") return;
-    }
-  } catch (error) {
-    if (codeOf(error) !== "cancelled") throw error;
-  }
-  throw new CodedError(
-    "deadlineExceeded",
-    `Machine "${id}" is revoked, but still connected to the server: see "${sh`batuta ctl explain link ${id}`}"`,
-  );
 }
 
 /** Invalidates the node token of a disconnected machine. */

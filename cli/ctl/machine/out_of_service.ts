@@ -13,7 +13,7 @@ import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import type { ConnectOptions } from "../connect.ts";
 import { readTimeout } from "../usage.ts";
-import { followRequests, isDrainOver } from "./drain.ts";
+import { awaitRequest, isDrainOver } from "./drain.ts";
 import { withMachine } from "./operations.ts";
 import { type DryRunOptions, printDryRun } from "../plan/dry_run.ts";
 
@@ -42,7 +42,7 @@ export async function runOutOfService(word: string, options: OutOfServiceOptions
     console.log(`machine ${word}: ${oneLine(effects.join("; "))}`);
     if (dryRun) return console.log("Dry run: nothing was changed");
     if (!options.wait) return;
-    await followRequests(state, [machine], untilMs, async (stored, disruption, current) => {
+    await awaitRequest(state, machine, untilMs, async (stored, disruption, current) => {
       if (stored?.outOfService === undefined || stored.outOfService.isReturning) {
         throw new CodedError("aborted", `Machine "${word}" was returned to service meanwhile`);
       }
@@ -71,7 +71,7 @@ export async function runReturnToService(word: string, options: WaitOptions): Pr
     if (dryRun) return printDryRun(`return machine ${word} to service`, effects);
     console.log(`machine ${word}: ${oneLine(effects.join("; "))}`);
     if (!options.wait) return;
-    await followRequests(state, [machine], untilMs, (request, disruption) => {
+    await awaitRequest(state, machine, untilMs, (request, disruption) => {
       if (request?.outOfService?.isReturning === false) {
         throw new CodedError("aborted", `Machine "${word}" was taken out of service again`);
       }

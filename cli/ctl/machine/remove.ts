@@ -13,9 +13,8 @@ import { hardwareUuidOf } from "../../../resources/link/identity.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { removeOne } from "../resource/delete.ts";
+import { awaitRemoval, beginRemoval } from "../resource/delete.ts";
 import { readHostNames, resolveMachine } from "./name.ts";
-import { untilInterrupted } from "../signal.ts";
 import { type DryRunOptions, planDryRun } from "../plan/dry_run.ts";
 import { deleteChange } from "../plan/change_set.ts";
 
@@ -44,8 +43,8 @@ export async function runMachineRemove(
       { effects, question: `Remove machine ${names.withUuid(id)} from the server?` },
       options,
     );
-    const { namespace, type } = Link;
-    await untilInterrupted((signal) => removeOne(state, { namespace, type, id }, signal));
+    const left = await beginRemoval(state, link.metadata);
+    if (left !== undefined) await awaitRemoval(state, left, Infinity);
     console.log(
       `machine ${
         names.withUuid(id)

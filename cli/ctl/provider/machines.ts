@@ -25,9 +25,11 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { readHostNames, resolveMachine } from "../machine/name.ts";
 import { confirmDisruption } from "../plan/ask.ts";
 import { readTimeout } from "../usage.ts";
-import { waitFor } from "../live_view.ts";
 import type { WaitOptions } from "../wait_options.ts";
 import { type DryRunOptions, planDryRun, printDryRun, writeOf } from "../plan/dry_run.ts";
+import { waitFor } from "../wait.ts";
+
+const SEE_PROVIDER = `see "batuta ctl provider list" and the provider's log`;
 
 const CHANGES = {
   accept: ["is accepted", () => ({ acceptanceStatus: Acceptance.ACCEPTED })],
@@ -132,14 +134,13 @@ export async function runOnMachines(
     const untilMs = Date.now() + timeoutMs;
     for (const id of ids) {
       const end = verb === "accept" ? "ready to use" : "restarted";
-      if (!await waitFor(state, untilMs, (watched) => isCarriedOut(watched, verb, id))) {
-        throw new CodedError(
-          "deadlineExceeded",
-          `Machine ${
-            names.withUuid(id)
-          } is not ${end} after ${options.timeout}: see "batuta ctl provider list" and the provider's log`,
-        );
-      }
+      await waitFor(state, {
+        untilMs,
+        timeout: `Machine ${
+          names.withUuid(id)
+        } is not ${end} after ${options.timeout}: ${SEE_PROVIDER}`,
+        isReached: (state) => isCarriedOut(state, verb, id),
+      });
       console.log(`machine ${names.withUuid(id)} is ${end}`);
     }
   });
@@ -168,14 +169,12 @@ export async function runMachinePowerOn(
     if (dryRun) return printDryRun(`power on machine ${word}`, effects);
     console.log(`asked the provider to power on machine ${word}`);
     if (!options.wait) return;
-    const isOn = async (state: State): Promise<boolean> =>
-      (await findResource(state, MachineStatus, machineId))?.spec.powerState === Power.ON;
-    if (!await waitFor(state, untilMs, isOn)) {
-      throw new CodedError(
-        "deadlineExceeded",
-        `Machine "${word}" is not powered on after ${options.timeout}: see "batuta ctl provider list" and the provider's log`,
-      );
-    }
+    await waitFor(state, {
+      untilMs,
+      timeout: `Machine "${word}" is not powered on after ${options.timeout}: ${SEE_PROVIDER}`,
+      isReached: async (state) =>
+        (await findResource(state, MachineStatus, machineId))?.spec.powerState === Power.ON,
+    });
     console.log(`machine ${word} is powered on`);
   });
 }

@@ -7,7 +7,7 @@ import { retryOnConflict } from "../../../lib/base/retry.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { type Ref, refOf } from "../../../lib/cosi/resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
-import { findRaw, selectionOf } from "../../../lib/cosi/typed.ts";
+import { selectionOf } from "../../../lib/cosi/typed.ts";
 import { ANNOTATION_ABANDONED, LABEL_INFRA_PROVIDER_ID } from "../../../resources/labels.ts";
 import { InfraProvider } from "../../../resources/provider/infra_provider.ts";
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
@@ -16,9 +16,10 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { requireProvider } from "./status.ts";
 import { readTimeout } from "../usage.ts";
 import { oneLine } from "../../../lib/base/words.ts";
-import { waitFor } from "../live_view.ts";
 import { type DryRunOptions, planDryRun, printDryRun } from "../plan/dry_run.ts";
 import { deleteChange } from "../plan/change_set.ts";
+import { deletionGoal } from "../deletion.ts";
+import { waitFor } from "../wait.ts";
 
 interface RemoveOptions extends ConnectOptions, ConfirmOptions, DryRunOptions {
   readonly request?: string;
@@ -77,10 +78,15 @@ export async function runProviderRemove(id: string, options: RemoveOptions): Pro
       );
       await abandon(state, each);
     }
-    for (const each of chosen) await untilGone(state, each, "machinerequest", untilMs);
+    for (const each of chosen) {
+      await waitFor(state, deletionGoal(each, untilMs));
+      console.log(`machinerequest ${oneLine(each.id)} is removed`);
+    }
     if (request !== undefined) return;
-    await state.teardown(refOf(InfraProvider, id));
-    await untilGone(state, refOf(InfraProvider, id), "infraprovider", untilMs);
+    const { metadata } = await state.get(refOf(InfraProvider, id));
+    await state.teardown(metadata);
+    await waitFor(state, deletionGoal(metadata, untilMs));
+    console.log(`infraprovider ${oneLine(id)} is removed`);
   });
 }
 
@@ -95,15 +101,4 @@ async function abandon(state: State, ref: Ref): Promise<void> {
   }, 10).catch((error) => {
     if (codeOf(error) !== "notFound") throw error;
   });
-}
-
-async function untilGone(state: State, ref: Ref, word: string, untilMs: number): Promise<void> {
-  const name = `${word} ${oneLine(ref.id)}`;
-  if (!await waitFor(state, untilMs, async (state) => !await findRaw(state, ref))) {
-    throw new CodedError(
-      "deadlineExceeded",
-      `The removal of the provider or machine request did not finish in time and continues on the server; see "${sh`batuta ctl explain ${word} ${ref.id}`}"`,
-    );
-  }
-  console.log(`${name} is removed`);
 }

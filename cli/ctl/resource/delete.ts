@@ -6,10 +6,9 @@
  * @module
  */
 
-import { systemClock } from "../../../lib/base/clock.ts";
-import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
-import { instantMs, type Ref } from "../../../lib/cosi/resource.ts";
+import { type Metadata, type Ref, refOf } from "../../../lib/cosi/resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { findRaw } from "../../../lib/cosi/typed.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
@@ -33,14 +32,14 @@ import {
   refusalOf,
   warnOfOwners,
 } from "../plan/change_set.ts";
-import { untilInterrupted } from "../signal.ts";
 import { resolveResources } from "./type_names.ts";
 import { readSelector, readTimeout } from "../usage.ts";
 import { usageError } from "../../usage.ts";
 import { readHostNames } from "../machine/name.ts";
-import { acrossRestarts, withTimeout } from "../live_view.ts";
 import type { WaitOptions } from "../wait_options.ts";
 import { type DryRunOptions, planDryRun, printDryRun } from "../plan/dry_run.ts";
+import { deletionGoal } from "../deletion.ts";
+import { waitFor } from "../wait.ts";
 
 /** Options of `delete`. */
 interface DeleteOptions extends ConnectOptions, ConfirmOptions, DryRunOptions, WaitOptions {
@@ -50,7 +49,6 @@ interface DeleteOptions extends ConnectOptions, ConfirmOptions, DryRunOptions, W
 
 /** The delay before the command prints the finalizers that block a deletion. */
 const EXPLAIN_AFTER_MS = 2000;
-const RETRY_MS = 1_000;
 /** The number of concurrent deletions. */
 const PARALLEL = 8;
 
@@ -111,14 +109,12 @@ export async function runDelete(
       }, options);
     };
     const begun = asks ? await beginAsPlanned(state, channel, refs, ask) : undefined;
-    await untilInterrupted((signal) =>
-      removeAll(state, refs, { wait: options.wait, timeoutMs, begun }, signal)
-    );
+    await removeAll(state, refs, { wait: options.wait, timeoutMs, begun });
   });
 }
 
-/** When each resource was created, for deletions that have begun. A class may create it again. */
-type Begun = ReadonlyMap<Ref, number>;
+/** What remains to be awaited of each deletion that has begun. */
+type Begun = ReadonlyMap<Ref, Metadata | undefined>;
 
 /**
  * Shows the plan, and asks. Deletions that can wipe machines then begin with its fingerprint, because
@@ -144,8 +140,8 @@ async function beginAsPlanned(
         continue;
       }
       if (!plan || !isErasing) return undefined;
-      const begun = new Map<Ref, number>();
-      for (const ref of refs) begun.set(ref, await readCreatedMs(state, ref));
+      const begun = new Map<Ref, Metadata | undefined>();
+      for (const ref of refs) begun.set(ref, (await findRaw(state, awaitedOf(ref)))?.metadata);
       const { fingerprint } = plan;
       await applyChanges(channel, refs.map(deleteChange), { force: true, fingerprint });
       return begun;
@@ -170,103 +166,61 @@ async function showEffects(plan: ChangePlan): Promise<void> {
   }
 }
 
+/** Begins every deletion before the first wait, because the server continues only those. */
 async function removeAll(
   state: State,
   refs: readonly Ref[],
   { wait, timeoutMs, begun }: { wait: boolean; timeoutMs: number; begun: Begun | undefined },
-  interrupt: AbortSignal,
 ): Promise<void> {
-  const queue = [...refs];
-  const open = new Set(refs);
-  const work = async (signal: AbortSignal): Promise<void> => {
-    for (let ref; !signal.aborted && (ref = queue.shift());) {
-      if (!begun) await (wait ? removeOne(state, ref, signal) : state.teardown(ref));
-      else if (wait) await untilGone(state, ref, begun.get(ref) ?? 0, signal);
-      if (signal.aborted) return;
-      open.delete(ref);
-      console.log(`${ref.type}/${ref.id} ${wait ? "removed" : "marked for removal"}`);
+  const untilMs = Date.now() + timeoutMs;
+  const say = ({ type, id }: Ref): void =>
+    console.log(`${type}/${id} ${wait ? "removed" : "marked for removal"}`);
+  const queue = refs.values();
+  const remaining = new Map<Ref, Metadata>();
+  await Promise.all(Array.from({ length: PARALLEL }, async () => {
+    for (const ref of queue) {
+      if (!begun && !wait) await state.teardown(ref);
+      const left = wait && (begun ? begun.get(ref) : await beginRemoval(state, ref));
+      if (left) remaining.set(ref, left);
+      else say(ref);
     }
-  };
-  try {
-    await withTimeout(wait ? timeoutMs : Infinity, "The deletion", (timeout) => {
-      const signal = AbortSignal.any([interrupt, timeout]);
-      return Promise.all(Array.from({ length: PARALLEL }, () => work(signal)));
-    });
-  } catch (error) {
-    // The server continues only the deletions that have started.
-    for (const ref of !begun && codeOf(error) === "deadlineExceeded" ? open : []) {
-      await state.teardown(ref).catch((cause) => {
-        if (codeOf(cause) !== "notFound") throw cause;
-      });
-    }
-    throw error;
+  }));
+  for (const [ref, metadata] of remaining) {
+    await awaitRemoval(state, metadata, untilMs);
+    say(ref);
   }
 }
 
-/** 0 for a resource that is gone. */
-function readCreatedMs(state: State, ref: Ref): Promise<number> {
-  return state.get(ref).then(({ metadata }) => instantMs(metadata.created), (error) => {
-    if (codeOf(error) === "notFound") return 0;
-    throw error;
-  });
+/** The deletion of a Machine is that of its Link. */
+function awaitedOf(ref: Ref): Ref {
+  return ref.type === Machine.type ? refOf(Link, ref.id) : ref;
 }
 
-/** Waits for a deletion that has begun. Deleting again could hit a new resource of the same ID. */
-async function untilGone(
-  state: State,
-  ref: Ref,
-  createdMs: number,
-  signal: AbortSignal,
-): Promise<void> {
-  const timer = setTimeout(() => void explainDelay(state, ref), EXPLAIN_AFTER_MS);
-  const reader = acrossRestarts(state, Infinity, signal);
-  try {
-    for (; !signal.aborted; await systemClock.sleep(RETRY_MS, signal)) {
-      const metadata = (await findRaw(reader, ref))?.metadata;
-      if (metadata === undefined || instantMs(metadata.created) !== createdMs) return;
-      if (metadata.type === MachineSetNode.type && metadata.phase === "running") {
-        throw new CodedError("aborted", `The deletion of ${ref.type}/${ref.id} was canceled`);
-      }
-    }
-  } finally {
-    clearTimeout(timer);
-  }
-}
-
-/** Removes a resource, and prints its finalizers if that takes long. */
-export async function removeOne(state: State, ref: Ref, signal: AbortSignal): Promise<void> {
-  const timer = setTimeout(() => void explainDelay(state, ref), EXPLAIN_AFTER_MS);
-  const createdMs = (reader: State): Promise<number> =>
-    reader.get(ref).then(({ metadata }) => instantMs(metadata.created), (error) => {
-      // Some resources can be deleted but not read.
-      if (reader === state || codeOf(error) === "notFound") return 0;
-      throw error;
-    });
-  try {
-    const before = await createdMs(state);
-    for (;; await systemClock.sleep(RETRY_MS, signal)) {
-      try {
-        return await state.teardownAndDestroy(ref, { signal });
-      } catch (error) {
-        if (codeOf(error) !== "unavailable" || before === 0 || signal.aborted) throw error;
-      }
-      // The server has restarted. A machine class may have created the resource again since.
-      if (await createdMs(acrossRestarts(state, Infinity, signal)) !== before) return;
-    }
-  } finally {
-    clearTimeout(timer);
-  }
-}
-
-async function explainDelay(state: State, ref: Ref): Promise<void> {
-  try {
-    const { metadata } = await state.get(ref);
-    console.error(
-      `${ref.type}/${ref.id} waits for ${metadata.finalizers.join(", ") || "the server"}; ` +
-        `"${sh`batuta ctl explain ${ref.type} ${ref.id}`}" says why`,
-    );
-  } catch (error) {
-    // Either the resource is gone, or the deletion reports the error itself.
+/** Deletes a resource. Returns it if its finalizers keep it for now. */
+export async function beginRemoval(state: State, ref: Ref): Promise<Metadata | undefined> {
+  const stored = await state.get(awaitedOf(ref)).catch((error) => {
+    // Some resources can be deleted but not read, and the deletion reports any other error.
     if (codeOf(error) === undefined) throw error;
-  }
+  });
+  if (!stored?.metadata.finalizers.length) return void await state.teardownAndDestroy(ref);
+  await state.teardown(ref);
+  return stored.metadata;
+}
+
+/** Waits until a resource is gone, and prints its finalizers if that takes long. */
+export async function awaitRemoval(
+  state: State,
+  metadata: Metadata,
+  untilMs: number,
+): Promise<void> {
+  let explainMs = Date.now() + EXPLAIN_AFTER_MS;
+  const explain = ({ type, id, finalizers }: Metadata): void => {
+    if (Date.now() < explainMs) return;
+    explainMs = Infinity;
+    console.error(
+      `${type}/${id} waits for ${finalizers.join(", ") || "the server"}; ` +
+        `"${sh`batuta ctl explain ${type} ${id}`}" says why`,
+    );
+  };
+  await waitFor(state, deletionGoal(metadata, untilMs, explain));
 }

@@ -19,34 +19,15 @@ import { firstFrame } from "../live_view.ts";
 import { createRedrawing } from "../output/redraw.ts";
 import { createRolloutLog, LASTING_WAIT_MS } from "./log.ts";
 import { clockOf, renderOperations } from "./render.ts";
+import { type Ending, follow, type Goal as AnyGoal, type Stop, unfinished } from "../wait.ts";
 
 /** Receives every frame that has changed, and the last one. */
 export type Display = (progress: ClusterProgress, isLast: boolean) => void;
 
-/** What a command waits for. */
-export interface Goal {
-  readonly untilMs: number;
-  isReached(progress: ClusterProgress): boolean | Promise<boolean>;
-  /** Why the goal needs a person; absent if waiting may help. */
+/** What a command waits for in a cluster. */
+export interface Goal extends AnyGoal<ClusterProgress> {
   findStop?(progress: ClusterProgress): Stop | undefined;
 }
-
-/** A reason to end a wait early. */
-export interface Stop {
-  readonly message: string;
-  /** How long it must last; by default as long as a retry takes to clear an earlier failure. */
-  readonly graceMs?: number;
-}
-
-/** How a wait has ended. */
-export interface Ending {
-  readonly outcome: "reached" | "stopped" | "timedOut";
-  readonly progress: ClusterProgress;
-  /** The message of the stop. */
-  readonly cause: string;
-}
-
-const GRACE_MS = 3_000;
 
 /** Faults of a machine that joins or leaves, such as a CNI that is not installed yet, often end. */
 export const MEMBERSHIP_GRACE_MS = 30_000;
@@ -119,48 +100,33 @@ export function createDisplay(): Display {
 }
 
 /** Follows a cluster, also across restarts of the server. */
-export async function followRollout(
+export function followRollout(
   server: Server,
   cluster: string,
   goal: Goal,
   display: Display = createDisplay(),
-): Promise<Ending> {
-  let lastOkMs = Date.now();
-  let shown: Ending["progress"] | undefined;
-  try {
-    for await (const { view, isChanged } of progressFrames(server, cluster)) {
-      shown = view;
-      const end = (outcome: Ending["outcome"], progress = view, cause = ""): Ending => {
-        shown = progress;
-        return { outcome, progress, cause };
-      };
-      if (await goal.isReached(view)) return end("reached");
-      if (Date.now() >= goal.untilMs) return end("timedOut");
-      if (isChanged) display(view, false);
-      const stop = view.blockers.includes(SERVER_AWAY) ? undefined : goal.findStop?.(view);
-      if (stop === undefined) lastOkMs = Date.now();
-      if (Date.now() - lastOkMs <= (stop?.graceMs ?? GRACE_MS)) continue;
-      // The progress of a large cluster is updated only every few seconds, so it is asked for again.
-      const fresh = await firstFrame(progressFrames(server, cluster));
-      const cause = isCurrent(fresh) ? goal.findStop?.(fresh)?.message : undefined;
-      if (cause !== undefined) return end("stopped", fresh, cause);
-      lastOkMs = Date.now();
-    }
-  } finally {
-    // The display must also end after an error, or its timer would keep writing.
-    if (shown !== undefined) display(shown, true);
-  }
-  throw new TypeError("The frames of a watch have ended without an error");
+): Promise<Ending<ClusterProgress>> {
+  // The progress of a large cluster is updated only every few seconds.
+  const reread = async (): Promise<ClusterProgress | undefined> => {
+    const fresh = await firstFrame(progressFrames(server, cluster));
+    return isCurrent(fresh) ? fresh : undefined;
+  };
+  return follow({ frames: progressFrames(server, cluster), display, reread }, {
+    ...goal,
+    findStop: (view) => view.blockers.includes(SERVER_AWAY) ? undefined : goal.findStop?.(view),
+  });
 }
 
 /** Throws unless the goal was reached. `subject` starts a sentence, such as "The reboot". */
-export function checkEnding({ outcome, cause }: Ending, subject: string, cluster: string): void {
+export function checkEnding(
+  { outcome, cause }: Ending<ClusterProgress>,
+  subject: string,
+  cluster: string,
+): void {
   if (outcome === "reached") return;
-  const see = `see "${sh`batuta ctl rollout status ${cluster}`}"`;
+  const command = sh`batuta ctl rollout status ${cluster}`;
+  const text = `Cluster "${cluster}" needs a person: ${cause}; see "${command}"`;
   throw outcome === "stopped"
-    ? new CodedError("failedPrecondition", `Cluster "${cluster}" needs a person: ${cause}; ${see}`)
-    : new CodedError(
-      "deadlineExceeded",
-      `${subject} did not finish in time; it continues on the server; ${see}`,
-    );
+    ? new CodedError("failedPrecondition", text)
+    : new CodedError("deadlineExceeded", unfinished(subject, command));
 }

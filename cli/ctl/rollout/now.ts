@@ -37,7 +37,7 @@ export async function decideOnRollouts(
   ];
   if (steps.length === 0) return;
   const goal = { untilMs: Date.now() + RECORDING_MS, isReached: isCurrent };
-  const { outcome, progress } = await followRollout(server, cluster, goal, () => {});
+  const { outcome, view: progress } = await followRollout(server, cluster, goal, () => {});
   const names = new Set(
     progress.operations.filter(({ phase }) => phase !== "watching").flatMap(namesOf),
   );

@@ -7,7 +7,6 @@
  * @module
  */
 
-import { CodedError } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { findResource, findResources } from "../../../lib/cosi/typed.ts";
@@ -15,7 +14,7 @@ import { isUnlisted, MachineRestoreCheck } from "../../../resources/backup/resto
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ANNOTATION_WAS_READY, LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { waitFor } from "../live_view.ts";
+import { waitFor } from "../wait.ts";
 
 /** Without machines, all machines of the clusters are selected. */
 interface Selection {
@@ -57,15 +56,14 @@ export async function untilReadopted(
 ): Promise<void> {
   for (const cluster of clusters) {
     for (const id of machines.size > 0 ? machines : await listMachines(state, cluster)) {
-      // Separate watches may disagree for a moment, so direct reads confirm the end.
-      const isDone = async (watched: State): Promise<boolean> =>
-        !await isInProgress(watched, cluster, id) && !await isInProgress(state, cluster, id);
-      if (await waitFor(state, untilMs, isDone)) continue;
-      throw new CodedError(
-        "deadlineExceeded",
-        `Machine "${id}" is not taken back or installed after the timeout. ` +
+      await waitFor(state, {
+        untilMs,
+        timeout: `Machine "${id}" is not taken back or installed after the timeout. ` +
           `The server continues; see "${sh`batuta ctl cluster status ${cluster}`}"`,
-      );
+        // Separate watches may disagree for a moment, so direct reads confirm the end.
+        isReached: async (watched) =>
+          !await isInProgress(watched, cluster, id) && !await isInProgress(state, cluster, id),
+      });
     }
   }
 }

@@ -54,12 +54,12 @@ export async function runRolloutStatus(
       return printOnce(cluster, await firstFrame(progressFrames(server, cluster)), options);
     }
     const ending = await followRollout(server, cluster, goal, isText ? undefined : () => {});
-    if (!isText) printOnce(cluster, ending.progress, options);
+    if (!isText) printOnce(cluster, ending.view, options);
     checkEnding(ending, "The rollout", cluster);
     if (isText) {
-      const last = describeSettled(cluster, ending.progress) +
+      const last = describeSettled(cluster, ending.view) +
         await describeStillDown(state, cluster);
-      writeOutput([...renderHolds(ending.progress), last, ""].join("\n"));
+      writeOutput([...renderHolds(ending.view), last, ""].join("\n"));
     }
   });
 }

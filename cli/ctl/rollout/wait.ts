@@ -8,7 +8,7 @@ import type { Ref } from "../../../lib/cosi/resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { findResource, findResources } from "../../../lib/cosi/typed.ts";
 import { oneLine } from "../../../lib/base/words.ts";
-import { type Channel, createClient } from "../../../lib/rpc/client.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
 import { GitSourceService } from "../../../proto/gen/batuta/git_source_pb.ts";
 import type { Operation_Machine } from "../../../proto/gen/batuta/progress_pb.ts";
 import { StagedUpgradeService } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
@@ -27,13 +27,14 @@ import {
 import { writeOutput } from "../../output_write.ts";
 import { progressFrames, type Server } from "../answers.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { firstFrame, waitFor } from "../live_view.ts";
+import { firstFrame } from "../live_view.ts";
 import { isData, type OutputOptions } from "../output/formats.ts";
 import { checkEnding, createLogDisplay, followRollout, type Goal, isCurrent } from "./follow.ts";
 import { type Aftermath, describeSettled, settledGoal } from "./goal.ts";
 import { untilReadopted } from "./readoption.ts";
 import { type Subjects, subjectsOf } from "./subjects.ts";
 import { describeStillDown } from "../plan/downtime.ts";
+import { unfinished, waitFor } from "../wait.ts";
 
 /** How often the clusters are looked at that are not being followed yet, and how many at once. */
 const SURVEY_MS = 10_000;
@@ -117,7 +118,7 @@ async function followAll(server: Server, clusters: string[], goal: Goal, isQuiet
     checkEnding(ending, "The rollout", cluster);
     if (urgent === undefined) {
       const down = await describeStillDown(server.state, cluster);
-      say(`${describeSettled(cluster, ending.progress)}${down}\n`);
+      say(`${describeSettled(cluster, ending.view)}${down}\n`);
     } else others = [urgent, cluster, ...others.filter((id) => id !== urgent)];
   }
 }
@@ -142,23 +143,26 @@ async function untilNoneInFlight(server: Server, untilMs: number): Promise<void>
 
 async function untilPoweredOff(state: State, untilMs: number): Promise<void> {
   for (const id of subjectsOf(state).machines) {
-    const isOff = async (watched: State) =>
-      !(await findResource(watched, MachineStatus, id))?.spec.connected;
-    if (await waitFor(state, untilMs, isOff)) continue;
-    throw new CodedError(
-      "deadlineExceeded",
-      `Machine "${id}" is still connected after the timeout`,
-    );
+    await waitFor(state, {
+      untilMs,
+      timeout: `Machine "${id}" is still connected after the timeout`,
+      isReached: async (state) => !(await findResource(state, MachineStatus, id))?.spec.connected,
+    });
   }
 }
 
 /** A git source may give its change to one cluster after another. */
-async function untilStagesEnd(channel: Channel, name: string, untilMs: number): Promise<void> {
-  for (let said = "";; await systemClock.sleep(SOURCE_POLL_MS)) {
+async function untilStagesEnd(
+  { state, channel }: Server,
+  name: string,
+  untilMs: number,
+): Promise<void> {
+  let said = "";
+  const isReached = async (): Promise<boolean> => {
     const { sources } = await createClient(GitSourceService, channel).list({});
     const { status } = sources.find((each) => each.name === name) ?? {};
     const { code = "", message = "", stagedUpgrade = "" } = status ?? {};
-    if (code === "") return;
+    if (code === "") return true;
     const { upgrades = [] } = stagedUpgrade === ""
       ? {}
       : await createClient(StagedUpgradeService, channel).list({});
@@ -175,12 +179,10 @@ async function untilStagesEnd(channel: Channel, name: string, untilMs: number): 
       throw new CodedError("failedPrecondition", `Git source "${name}" is not in sync: ${cause}`);
     }
     if (message !== said) writeOutput(`${oneLine(said = message)}\n`);
-    if (Date.now() < untilMs) continue;
-    throw new CodedError(
-      "deadlineExceeded",
-      `The change of git source "${name}" did not finish in time; it continues on the server`,
-    );
-  }
+    return false;
+  };
+  const timeout = unfinished(`The change of git source "${name}"`);
+  await waitFor(state, { untilMs, timeout, isReached, everyMs: SOURCE_POLL_MS });
 }
 
 /** Waits for what the server does after the command's write. Data on standard output stays alone. */
@@ -194,7 +196,9 @@ export function waitAfter(
     if (aftermath === "powerOff") return await untilPoweredOff(state, untilMs);
     if (aftermath === "inFlight") return await untilNoneInFlight({ state, channel }, untilMs);
     if (aftermath === "readoption") return await untilReadopted(state, subjects, untilMs);
-    for (const source of subjects.sources) await untilStagesEnd(channel, source, untilMs);
+    for (const source of subjects.sources) {
+      await untilStagesEnd({ state, channel }, source, untilMs);
+    }
     const isQuiet = options.output !== undefined && isData(options.output);
     const goal = settledGoal(aftermath, untilMs, listWrittenPatches(subjects), options.now);
     await followAll({ state, channel }, await listClusters(state), goal, isQuiet);

@@ -91,7 +91,8 @@ export async function awaitDeferred(
   const state = acrossRestarts(server.state, untilMs);
   const ending = await followRollout(server, cluster, {
     untilMs,
-    isReached: async () => await findResource(state, DeferredChangeSet, cluster) === undefined,
+    isReached: async () =>
+      await findResource(server.state, DeferredChangeSet, cluster) === undefined,
     findStop({ blockers }) {
       const refusal = blockers.find(({ kind, isFailure }) =>
         kind === Blocker.READINESS && isFailure

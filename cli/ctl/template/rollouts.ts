@@ -24,7 +24,7 @@ export async function reportRollouts(
   let isLate = false;
   for (const { cluster, isInSync } of sets) {
     if (!isInSync && waitMs === undefined) continue;
-    const { progress, cause } = await followRollout(server, cluster, {
+    const { view: progress, cause } = await followRollout(server, cluster, {
       untilMs,
       isReached: ({ blockers }) => blockers.length === 0,
       findStop: findLastingStop,
