@@ -19,6 +19,9 @@ export type Scope = "rollouts" | "all";
 /** What the server does after a command has returned. */
 export type Aftermath = Scope | "inFlight" | "powerOff" | "readoption";
 
+/** How long a node may stay cordoned after its change, and the DNS of a new cluster take to start. */
+const REMNANT_GRACE_MS = 5 * 60_000;
+
 /** Whether an operation is the completed rollback of other patches than those that a command wrote. */
 function isOtherRollback(
   { phase, rollouts, changes, machines }: Operation,
@@ -58,14 +61,22 @@ export function settledGoal(
     ).filter((one) => !isOvertaken(one));
   const manifests = ({ blockers }: ClusterProgress) =>
     blockers.filter(({ kind }) => scope === "all" && kind === Blocker.MANIFESTS);
+  // A patch may be one step of the repair of a cluster's DNS.
+  const remnants = ({ blockers }: ClusterProgress) =>
+    blockers.filter(({ kind, outlastsOperation }) =>
+      outlastsOperation && (scope === "all" || kind !== Blocker.READINESS)
+    );
   return {
     untilMs,
     isReached: (progress) =>
-      isCurrent(progress) && awaited(progress).length + manifests(progress).length === 0,
+      isCurrent(progress) &&
+      [awaited, manifests, remnants].every((of) => of(progress).length === 0),
     findStop(progress) {
       const failure = manifests(progress).find(({ isFailure }) => isFailure);
+      const [remnant] = awaited(progress).length === 0 ? remnants(progress) : [];
       return findStopped(awaited(progress)) ??
-        (failure && { message: oneLine(failure.message), graceMs: MEMBERSHIP_GRACE_MS });
+        (failure && { message: oneLine(failure.message), graceMs: MEMBERSHIP_GRACE_MS }) ??
+        (remnant && { message: oneLine(remnant.message), graceMs: REMNANT_GRACE_MS });
     },
   };
 }

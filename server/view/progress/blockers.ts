@@ -225,7 +225,7 @@ function ofCordons(facts: Facts): RolloutBlocker[] {
     const message = `${id}: its node is still cordoned${
       cause ? `: ${redactParameters(cause)}` : ""
     }`;
-    return blocker(Kind.HEALTH_GATE, id, message);
+    return { ...blocker(Kind.HEALTH_GATE, id, message), outlastsOperation: true };
   });
 }
 
@@ -301,5 +301,7 @@ function ofDeferredChanges(facts: Facts): RolloutBlocker[] {
 /** A Node is Ready once its CNI has written a configuration, even if the CNI then crashes. */
 function ofDns({ state, cluster }: Facts): RolloutBlocker[] {
   const outage = peekResource(state, ClusterDnsStatus, cluster.metadata.id)?.spec.outage;
-  return outage ? [blocker(Kind.READINESS, "", ClusterReason.CoreDNSNotReady(outage).message)] : [];
+  if (!outage) return [];
+  const { message } = ClusterReason.CoreDNSNotReady(outage);
+  return [{ ...blocker(Kind.READINESS, "", message), outlastsOperation: true }];
 }

@@ -46,6 +46,8 @@ Deno.test("a new cluster is not called ready while no CoreDNS pod starts", async
   doesNotMatch(await expectOutput(fixture, create, outage, { outcome: "failed" }), /two is ready/);
   match(await fixture.ctl("explain two"), outage);
   match(await fixture.refused("cluster status two --wait --timeout 1m"), outage);
+  fixture.commandTimeoutMinutes = 10;
+  match(await fixture.refused("rollout status two"), outage);
   fixture.world.objects.set(DNS_PODS, []);
   fixture.world.objects.set(DNS_DEPLOYMENTS, [{ spec: { replicas: 2 } }]);
   await fixture.wait(1);

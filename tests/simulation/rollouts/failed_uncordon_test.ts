@@ -3,12 +3,13 @@
 
 /** A node whose uncordon is refused keeps using the disruption budget. @module */
 
-import { deepStrictEqual, match, notStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, notStrictEqual, ok } from "node:assert/strict";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { MINUTE_MS } from "../world/site.ts";
 import { NEXT } from "./operations.ts";
+import { repetitions } from "../../support/full_tier.ts";
 
 /** Lets Kubernetes refuse every uncordon, until the result is called. */
 async function refuseUncordons(fixture: Fixture): Promise<() => void> {
@@ -69,6 +70,29 @@ Deno.test("an upgrade does not succeed while its last node stays cordoned", asyn
   fixture.commandTimeoutMinutes = 10;
   const upgrade = `cluster upgrade one --talos ${NEXT.talos}`;
   match(await fixture.refused(`${upgrade} --timeout 8m`), /uncordoning the node[^]*did not finish/);
+  match(await fixture.refused("cluster status one --wait --timeout 1m"), /still cordoned/);
+  match(await fixture.refused("rollout status one"), /needs a person: .*still cordoned/);
+  match(await fixture.ctl("explain one"), /space\s+exceeded/);
   allowUncordons();
   await fixture.ctl(upgrade);
+  await fixture.ctl("rollout status one");
 });
+
+const DRAINING = [
+  "machine reboot worker-1",
+  "cluster reboot one --set one-workers",
+  "patch create p --cluster one --file FILE --wait",
+];
+
+for (const command of repetitions(DRAINING)) {
+  Deno.test(`"${command}" does not succeed while its node stays cordoned`, async () => {
+    await using fixture = await startFixture({ controlPlanes: 1, workers: 1, spares: 0 });
+    fixture.losses.judgesDrains = false;
+    await refuseUncordons(fixture);
+    fixture.commandTimeoutMinutes = 20;
+    const patch = 'machine: {udev: {rules: ["1"]}}';
+    match(await fixture.refused(`${command} --timeout 15m`, patch), /in time|needs a person/);
+    ok(fixture.world.nodes.values().some((node) => node.isCordoned));
+    match(await fixture.ctl("explain one"), /space\s+exceeded/);
+  });
+}
