@@ -13,13 +13,7 @@ export interface IntendedDifference {
 }
 
 /** Empty this list after each release. */
-export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [
-  {
-    command: /^ctl doctor/,
-    path: /^\.findings\[\]\.code$/,
-    note: "`doctor` no longer reports `RecommendedSettingOff`",
-  },
-];
+export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [];
 
 /** The manual tells scripts not to match these, because their wording changes. */
 const SENTENCES = [

@@ -15,6 +15,7 @@ export const RELEASES = {
   "0.4.0": "e11197b1",
   "0.5.0": "33d53ab5",
   "0.6.0": "8d8cb508",
+  "0.7.0": "60fb3922",
 } as const;
 
 /** The build of 0.1.0 that wrote state format 1. It has no Keeper. */

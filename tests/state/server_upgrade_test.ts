@@ -131,7 +131,15 @@ await releaseTest("23b901b7", async (source, t) => {
   });
 });
 
-for (const commit of [RELEASES["0.3.0"], RELEASES["0.4.0"], RELEASES["0.5.0"], LATEST_RELEASE]) {
+for (
+  const commit of [
+    RELEASES["0.3.0"],
+    RELEASES["0.4.0"],
+    RELEASES["0.5.0"],
+    RELEASES["0.6.0"],
+    LATEST_RELEASE,
+  ]
+) {
   await releaseTest(commit, checkBlockedDrains);
 }
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: AGPL-3.0-or-later
-# Commands from the manual of 0.6.0. CONFIG is the text of a healthy cluster's talosconfig.
+# Commands from the manual of 0.7.0. CONFIG is the text of a healthy cluster's talosconfig.
 
 printf %s "$CONFIG" >talosconfig
 cat >good.yaml <<'END'

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: AGPL-3.0-or-later
-# Commands from the manual of 0.6.0. CP, WORKER and SPARE are the UUIDs of three free machines.
+# Commands from the manual of 0.7.0. CP, WORKER and SPARE are the UUIDs of three free machines.
 
 cat >labels.yaml <<'END'
 machine: {nodeLabels: {example.org/tier: general}}

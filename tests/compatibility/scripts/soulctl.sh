@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: AGPL-3.0-or-later
-# Commands from the manual of 0.6.0. DOCS is the folder of that manual.
+# Commands from the manual of 0.7.0. DOCS is the folder of that manual.
 
 hello=$DOCS/examples/hello
 
