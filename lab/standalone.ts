@@ -3,7 +3,7 @@
 /**
  * An emulated self-managed cluster: installed, configured and bootstrapped as with `talosctl`, and
  * unknown to any server. Each machine has its own loopback address, with the Talos API on port 50000
- * and the Kubernetes API on port 6443.
+ * and the Kubernetes API on port 6443. Real nodes have the addresses of their site instead.
  *
  * @module
  */
@@ -85,7 +85,10 @@ export async function startStandaloneCluster(
   options: StandaloneOptions = {},
 ): Promise<StandaloneCluster> {
   const { name = "standalone", controlPlanes = 1, workers = 0, pace = {}, log } = options;
-  const addresses = freeAddresses(controlPlanes + workers);
+  const count = controlPlanes + workers;
+  const addresses = options.kubernetes?.site === undefined
+    ? freeAddresses(count)
+    : Array.from({ length: count }, (_, index) => hardwareOf(name, index + 1).address);
   const endpoint = `https://${addresses[0]}:6443`;
   const nodes = addresses.map((address, index): StandaloneNode => (
     { index, address, endpoint, machineType: index < controlPlanes ? "controlplane" : "worker" }

@@ -20,7 +20,7 @@ import type { CertificateAndKey } from "../../talos/config/secrets/pki.ts";
 import { isMaintenanceMethod, mayCall, rolesOfCall, rolesOfCertificate } from "./access.ts";
 import { freezable } from "./api_hang.ts";
 import { type ApidMode, type Boot, clusterIdOf } from "../boot/boot.ts";
-import { isDirectlyReachable, type ServingNetwork } from "../network/direct.ts";
+import { blocksClient, isDirectlyReachable, type ServingNetwork } from "../network/direct.ts";
 import { blocksServer } from "../network/server_access.ts";
 import type { MachineApi } from "../world.ts";
 import { findTarget, withForwarding } from "./forwarding.ts";
@@ -57,7 +57,10 @@ export async function serveApid(
     const open = new Set<IncomingStream>();
     const accepting = (async () => {
       for await (const accepted of listener) {
-        if (blocksServer(boot, network, APID_PORT)) {
+        if (
+          blocksServer(boot, network, APID_PORT) ||
+          blocksClient(boot, accepted.remoteAddress, APID_PORT)
+        ) {
           accepted.stream.close();
           continue;
         }

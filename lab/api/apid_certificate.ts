@@ -22,6 +22,7 @@ import { type Boot, clusterIdOf } from "../boot/boot.ts";
 import { isDirectlyReachable } from "../network/direct.ts";
 import { dialFrom, verifyHost } from "../network/join.ts";
 import { endpointOf, knowsTrustd } from "../network/api_routes.ts";
+import { joinEndpointOf } from "../network/join.ts";
 import { countCall } from "../machine_core.ts";
 import { setService } from "../boot/status.ts";
 
@@ -51,7 +52,8 @@ export async function apidCertificate(boot: Boot): Promise<void> {
 
 /** To issue only one certificate in a usual boot, a machine waits for its first join. */
 function hasAddress(boot: Boot): boolean {
-  return boot.tunnel !== undefined || isDirectlyReachable(boot) || boot.hasFailedToJoin === true;
+  return boot.tunnel !== undefined || isDirectlyReachable(boot) || boot.hasFailedToJoin === true ||
+    boot.core.world.site !== undefined && joinEndpointOf(boot) === undefined;
 }
 
 interface Issued {
