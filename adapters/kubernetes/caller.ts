@@ -288,7 +288,8 @@ function createPool(options: KubernetesCallerOptions): Pool {
           timeoutMs: answerMs,
           roundTrip,
         });
-        return await run(openHttpConnection(stream, endpoint));
+        // The API server refuses a WebSocket whose Host header has an IPv4 address in brackets.
+        return await run(openHttpConnection(stream, endpoint.replace(/^\[([\d.]+)\]/, "$1")));
       }),
     close: () => {
       isClosed = true;
