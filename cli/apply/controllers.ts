@@ -25,6 +25,7 @@ import { clusterProbeStatusController } from "../../controllers/rollout/verifica
 import { clusterRiskStatusController } from "../../controllers/safety/risk/cluster_risk_status.ts";
 import { clusterStatusController } from "../../controllers/clusters/cluster_status.ts";
 import { clusterSurveyController } from "../../controllers/kubernetes/cluster_survey.ts";
+import { nodeMetadataController } from "../../controllers/kubernetes/node_metadata.ts";
 import { clusterVolumeStatusController } from "../../controllers/kubernetes/volume_status.ts";
 import { configRollbackController } from "../../controllers/rollout/rollback/config_rollback.ts";
 import { configVerificationController } from "../../controllers/rollout/verification/config_verification.ts";
@@ -98,6 +99,7 @@ export function listControllers(
     controlPlaneStatusController(),
     clusterStatusController(ports),
     clusterSurveyController(ports),
+    nodeMetadataController(ports),
     clusterHealthCheckStatusController(ports),
     clusterVolumeStatusController(ports),
     machineConfigGenOptionsController(),

@@ -116,7 +116,19 @@ async function startRollout(job: Job, tenure: Tenure): Promise<Rollout> {
   const engine = await startEngine(connection, calls, seed, ports, job.abort);
   job.cleanup.defer(() => engine.stop());
   const { interrupts } = job;
-  return { ...engine, plan, marker, signer, display, clock, signal, interrupts, note };
+  const followsDeadRun = typeof job.survey.lease === "string" || job.survey.lease.holder !== "";
+  return {
+    ...engine,
+    followsDeadRun,
+    plan,
+    marker,
+    signer,
+    display,
+    clock,
+    signal,
+    interrupts,
+    note,
+  };
 }
 
 function hookNotes(

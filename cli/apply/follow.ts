@@ -11,6 +11,7 @@
 
 import { LOST_MS } from "../../controllers/safety/timers.ts";
 import { retryOnConflict } from "../../lib/base/retry.ts";
+import { instantMs } from "../../lib/cosi/resource.ts";
 import { listResources, peekResource, putResource } from "../../lib/cosi/typed.ts";
 import {
   type ClusterProgress,
@@ -23,10 +24,12 @@ import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterHookStatus, MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { RiskReason } from "../../resources/reasons/risk.ts";
+import { RolloutReason } from "../../resources/reasons/rollout.ts";
 import { ClusterRiskStatus, RiskAcknowledgement } from "../../resources/risk/risk.ts";
 import { findStopped, isCurrent } from "../ctl/rollout/follow.ts";
-import { adaptProgress, withoutServerAdvice } from "./advice.ts";
+import { adaptProgress, adviceOf, withoutServerAdvice } from "./advice.ts";
 import { interrupted, pause, stopped } from "./ending.ts";
+import { listLateFailures } from "./marker.ts";
 import type { Rollout } from "./rollout.ts";
 
 const POLL_MS = 250;
@@ -86,6 +89,16 @@ function describeIdle({ blockers, longWaits }: ClusterProgress): string {
   return withoutServerAdvice(`the rollout does not advance: ${causes[0] ?? "it names no cause"}`);
 }
 
+/** A server only reports these once a set is complete. Here nobody would read that report. */
+function stopForLateFailure({ state, plan, display }: Rollout, nowMs: number): void {
+  const late = listLateFailures(state)
+    .find(({ decided }) => nowMs - instantMs(decided) >= GRACE_MS.other);
+  if (late === undefined) return;
+  const name = plan.nodes.find(({ id }) => id === late.machine)?.name;
+  display.note(`Next step: ${adviceOf(RolloutReason.PatchSuspected.code)}`);
+  throw stopped(`${name} has failed after its health gate: ${late.failure?.summary}`);
+}
+
 /** The operations of the run. The hold of an interrupt and an accepted risk are not shown. */
 function operationsOf(run: Rollout, progress: ClusterProgress): Operation[] {
   const { risks = [] } = peekResource(run.state, ClusterRiskStatus, run.cluster)?.spec ?? {};
@@ -135,6 +148,7 @@ export async function follow(run: Rollout, isDone: () => boolean, idleMs = IDLE_
       return;
     }
     if (all.length > 0) busyMs = nowMs;
+    else stopForLateFailure(run, nowMs);
     if (nowMs - busyMs > idleMs) throw stopped(describeIdle(progress));
 
     const failing = operations.find(({ needsPerson }) => needsPerson);

@@ -6,6 +6,7 @@ import { create } from "@bufbuild/protobuf";
 import { isFailedPhase } from "../../controllers/rollout/observer/phases.ts";
 import { codeOf } from "../../lib/base/errors.ts";
 import { listResources, peekResource, type StateView } from "../../lib/cosi/typed.ts";
+import type { LateFailure } from "../../proto/gen/batuta/incident_pb.ts";
 import { MachineUpgradeSpec_Step as UpgradeStep } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { Probe_Result } from "../../proto/gen/batuta/verification_pb.ts";
 import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
@@ -15,6 +16,7 @@ import {
 } from "../../resources/config/config_verification.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { MachineObservation } from "../../resources/config/machine_observation.ts";
+import { RolloutWatch } from "../../resources/config/rollout_watch.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import type { TalosTarget } from "../../talos/target.ts";
@@ -72,13 +74,19 @@ function slotOf(state: StateView, id: string) {
     .find(({ machine }) => machine === id);
 }
 
+/** The failures after the health gate, including those of workloads, which leave a machine's phase. */
+export function listLateFailures(state: StateView): LateFailure[] {
+  return listResources(state, RolloutWatch).flatMap(({ spec }) => spec.failures);
+}
+
 /** Whether no operation is busy with a machine, and none has failed on it. */
 export function hasPassed(state: StateView, id: string): boolean {
   const config = peekResource(state, ClusterMachineConfigStatus, id)?.spec;
   const { step = UpgradeStep.NONE, failure = "" } = peekResource(state, MachineUpgrade, id)?.spec ??
     {};
   return !config?.gate && step === UpgradeStep.NONE && failure === "" &&
-    !isFailedPhase(peekResource(state, MachineObservation, id)?.spec.phase);
+    !isFailedPhase(peekResource(state, MachineObservation, id)?.spec.phase) &&
+    !listLateFailures(state).some(({ machine }) => machine === id);
 }
 
 function baselineOf({ state, signer }: MarkerOptions, id: string, isUpgrade: boolean): string {

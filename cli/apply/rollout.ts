@@ -16,6 +16,8 @@ export interface Rollout extends Timing, Engine {
   readonly marker: Marker;
   readonly signer: Signer;
   readonly display: Display;
+  /** The last run has not released the Lease, so it may have left probe pods and taints. */
+  readonly followsDeadRun: boolean;
   /** How often the user has pressed Ctrl-C. */
   interrupts(): number;
   /** Changes the annotations of the Lease, if the run has it. Returns whether they are stored. */

@@ -119,6 +119,9 @@ async function run(options: ApplyOptions, ports: ApplyPorts, scope: Scope): Prom
   print(`${formatFindings(plan.report)}\n`);
   refuseIfNeeded(plan, survey, notes, options.retry);
   const effects = listEffects(plan, leftovers, notes, options.allManifests);
+  if (typeof lease !== "string" && lease.holder !== "" && effects.length === 0) {
+    effects.push("Continues an unfinished run: removes its probe pods and taints.");
+  }
   const isIdle = effects.length === 0;
   if (!isIdle) print(`Effects:\n${effects.map((line) => `  ${line}\n`).join("")}`);
   if (options.dryRun) {

@@ -156,7 +156,8 @@ export async function seedCluster(
   // A node with another version keeps it until an upgrade is requested, as after an adoption.
   const talosVersion = (nodes.find(({ id }) => plan.talos?.installers.has(id)) ?? nodes[0])
     ?.talosVersion ?? "";
-  const [kubernetesVersion = ""] = listRunningVersions(nodes);
+  const knownVersions = listRunningVersions(nodes);
+  const [kubernetesVersion = ""] = knownVersions;
   await put(RiskPolicy, RISK_POLICY_ID, { spec: POLICY });
   await put(Cluster, id, {
     spec: { talosVersion, kubernetesVersion },
@@ -165,11 +166,12 @@ export async function seedCluster(
       ...kubernetes?.isRevert && { [ANNOTATION_CLUSTER_LOCKED]: "" },
     },
   });
-  if (kubernetes?.isRevert) {
-    await put(KubernetesRollout, id, {
-      spec: revertOf(plan, kubernetesVersion),
-      labels: ofCluster,
-    });
+  if (kubernetes && knownVersions.length > 1) {
+    // The pre-checks would take the versions of an unfinished upgrade for pinned ones.
+    const spec = kubernetes.isRevert
+      ? revertOf(plan, kubernetesVersion)
+      : { version: kubernetesVersion, target: kubernetesVersion, knownVersions };
+    await put(KubernetesRollout, id, { spec, labels: ofCluster });
   }
   await put(ClusterMaintenance, id, { spec: settings.maintenance });
   if (hooks) await put(ClusterHookStatus, id, { spec: hooks, labels: ofCluster });

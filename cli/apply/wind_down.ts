@@ -15,6 +15,7 @@ import {
   RebootVerification,
 } from "../../resources/config/config_verification.ts";
 import { ClusterHookStatus, MachineDisruption } from "../../resources/maintenance/disruption.ts";
+import { mapNodes } from "../ctl/adoption/nodes.ts";
 import { namesOf } from "./effects.ts";
 import { attempt, waitUntil } from "./ending.ts";
 import { hold } from "./follow.ts";
@@ -27,16 +28,18 @@ export const LAST_WRITES_MS = 30_000;
 const RETRY_MS = 2_000;
 
 /** Returns the Nodes that may still have the taint. */
-async function removeTaints({ calls, cluster, reader, signal }: Rollout): Promise<string[]> {
+async function removeTaints({ calls, cluster, reader, signal, plan }: Rollout): Promise<string[]> {
   const target = await findKubernetesTarget(cluster, reader);
-  if (target === undefined) return [];
   // The watch may lag behind the last write, so it is asked only if the API does not answer.
-  const listed = await attempt(calls.kubernetes.list(target, "/api/v1/nodes", { signal }));
-  if (listed instanceof Error) {
+  const listed = target &&
+    await attempt(calls.kubernetes.list(target, "/api/v1/nodes", { signal }));
+  if (target === undefined || !Array.isArray(listed)) {
     const seen = calls.watches.look(cluster);
     return "nodes" in seen
       ? seen.nodes.flatMap((each) => each.hasRolloutTaint ? each.name : [])
-      : [];
+      : plan.nodes.length < 2
+      ? []
+      : plan.nodes.map(({ nodename }) => nodename);
   }
   const left: string[] = [];
   for (const node of listed) {
@@ -48,18 +51,19 @@ async function removeTaints({ calls, cluster, reader, signal }: Rollout): Promis
   return left;
 }
 
-/** A server keeps the probe pods of a canary until the end of its watch. */
-async function removeProbes({ state, reader, calls, clock, signal }: Rollout): Promise<void> {
+/** A server keeps the probe pods of a canary until the end of its watch. A dead run's may be anywhere. */
+async function removeProbes(run: Rollout): Promise<void> {
+  const { state, reader, calls, clock, signal, followsDeadRun } = run;
   const owners = [["config", ConfigVerification], ["reboot", RebootVerification]] as const;
-  await Promise.all(
-    owners.flatMap(([owner, type]) =>
-      listResources(state, type).filter(({ spec }) => spec.hasObjects).map(async ({ metadata }) => {
-        const machine = peekResource(state, ClusterMachine, metadata.id);
-        const subject = machine && await findSubject(machine, reader);
-        await createProbeRunner({ ...calls, clock }, owner).cleanUp(subject, signal);
-      })
-    ),
-  );
+  await mapNodes(listResources(state, ClusterMachine), async (machine) => {
+    for (const [owner, type] of owners) {
+      if (!followsDeadRun && !peekResource(state, type, machine.metadata.id)?.spec.hasObjects) {
+        continue;
+      }
+      const subject = await findSubject(machine, reader);
+      await createProbeRunner({ ...calls, clock }, owner).cleanUp(subject, signal);
+    }
+  });
 }
 
 /** Stops the controllers. Returns a line for each thing that stays in the cluster. */
@@ -93,7 +97,8 @@ export async function windDown(run: Rollout, isComplete: boolean): Promise<strin
   return [
     unverified.length > 0 && `Not verified: ${named(unverified)}.`,
     marker.listCordoned().length > 0 && `Still cordoned: ${named(marker.listCordoned())}.`,
-    tainted.length > 0 && `Still tainted with ${ROLLOUT_TAINT.key}: ${tainted.join(", ")}.`,
+    tainted.length > 0 &&
+    `Possibly still tainted with ${ROLLOUT_TAINT.key}: ${tainted.join(", ")}.`,
     hooks.length > 0 && `Hooks whose \`after\` Job is still due: ${hooks.join(", ")}.`,
   ].filter((line) => typeof line === "string");
 }
