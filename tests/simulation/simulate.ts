@@ -16,6 +16,7 @@ import { randomInt } from "node:crypto";
 import { cpuUsage } from "node:process";
 import { parseArgs } from "node:util";
 import { SEED, seeds } from "../../lib/base/testing_seed.ts";
+import { simulateApplyKills } from "./apply/kills.ts";
 import { simulateAdoption } from "./clusters/adoption.ts";
 import { simulateDepartures } from "./clusters/departures.ts";
 import { simulateStatuses } from "./clusters/statuses.ts";
@@ -38,6 +39,7 @@ export type Simulation = (seed: number, steps?: number) => Promise<SimulationRes
 /** The simulations, by command-line name. */
 const SIMULATIONS: ReadonlyMap<string, Simulation> = new Map([
   ["adoption", simulateAdoption],
+  ["apply", simulateApplyKills],
   ["bad-change", simulateBadChange],
   ["clusters", simulateClusters],
   ["departures", simulateDepartures],

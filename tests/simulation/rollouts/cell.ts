@@ -46,9 +46,9 @@ export class Cell implements AsyncDisposable {
   readonly #before: Config;
   readonly #boots: ReadonlyMap<Machine, number>;
 
-  constructor(name: OperationName, site: RolloutSite) {
+  constructor(name: OperationName, site: RolloutSite, operation = OPERATIONS[name]) {
     this.name = name;
-    this.operation = OPERATIONS[name];
+    this.operation = operation;
     this.site = site;
     this.machines = [...site.world.machines];
     this.#before = itemAt(this.machines.flatMap(({ config }) => config ?? []), 0);

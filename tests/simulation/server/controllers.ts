@@ -91,19 +91,11 @@ export type SimulatedAdapters = {
   [Name in keyof Adapters]?: Adapters[Name] | Partial<Adapters[Name]>;
 };
 
-/** Every controller that takes part in a rollout, and those whose names begin with one of `extra`. */
-export function listRolloutControllers(
-  state: State & StateView,
-  ports: Ports,
-  api: Api,
-  network: Network,
-  extra: readonly string[] = [],
-  extraAdapters: SimulatedAdapters = {},
-): Controller[] {
+/** The adapters that call the machines and the Kubernetes API, beyond the ports. */
+export function clusterAdapters(network: Network, ports: Ports): SimulatedAdapters {
   const { world } = network;
   const { read } = machineCalls(network);
-  const simulated: SimulatedAdapters = {
-    ...ports,
+  return {
     talos: {
       ...ports.talos,
       readVolumes: (target) =>
@@ -121,12 +113,34 @@ export function listRolloutControllers(
     },
     // The objects in the cluster follow the manifests by themselves.
     manifests: { async *sync() {}, changedMs: () => 0 },
+    watches: { look: (cluster) => observeCluster(world, cluster) },
+  };
+}
+
+/** Whether a controller runs in the simulation by default. */
+export function runsInSimulation(name: string): boolean {
+  return !LEFT_OUT.some((start) => name.startsWith(start));
+}
+
+/** Every controller that takes part in a rollout, and those whose names begin with one of `extra`. */
+export function listRolloutControllers(
+  state: State & StateView,
+  ports: Ports,
+  api: Api,
+  network: Network,
+  extra: readonly string[] = [],
+  extraAdapters: SimulatedAdapters = {},
+): Controller[] {
+  const { world } = network;
+  const { read } = machineCalls(network);
+  const simulated: SimulatedAdapters = {
+    ...ports,
+    ...clusterAdapters(network, ports),
     visit: (target) =>
       read(target, ({ config }) => {
         if (!acceptsClient(config?.talosTrust, target.credentials, world.nowMs)) throw UNTRUSTED;
         return { [Symbol.dispose]() {} } as Awaited<ReturnType<Adapters["visit"]>>;
       }),
-    watches: { look: (cluster) => observeCluster(world, cluster) },
     schematics: imageFactory(world),
     balancerAddresses: { address: "fdae::1", firstPort: 10_000, lastPort: 10_099 },
     changes: api.changePort,
@@ -148,8 +162,7 @@ export function listRolloutControllers(
       name === "settleMs" ? undefined : Reflect.get(known, name) ?? { clock: world.serverClock },
   });
   return controllerCatalogue(adapters as Adapters).filter(({ name }) =>
-    extra.some((start) => name.startsWith(start)) ||
-    !LEFT_OUT.some((start) => name.startsWith(start))
+    extra.some((start) => name.startsWith(start)) || runsInSimulation(name)
   );
 }
 

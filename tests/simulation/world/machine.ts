@@ -190,12 +190,11 @@ export class Machine {
   }
 
   /** Stores or tries a configuration. Returns whether the machine reboots for it. */
-  apply(config: Config, trialMs?: number): boolean {
+  apply(config: Config, trialMs?: number, reboots = needsReboot(this.config, config)): boolean {
     const { stored } = this;
     this.#trial = trialMs === undefined
       ? undefined
       : stored && { stored, endsMs: this.#around.clock.nowMs() + trialMs };
-    const reboots = needsReboot(this.config, config);
     this.config = config;
     if (reboots) this.reboot();
     else this.components?.apply(this.#flagsOf(config), this.#around.clock.nowMs(), config);
