@@ -15,10 +15,15 @@ import {
 import type { ClusterWorld } from "../../lab/world.ts";
 import { applyPatches } from "../../talos/config/patch/patch.ts";
 import { endChild } from "../support/child_process.ts";
-import { batutaCommand } from "../support/program.ts";
+import { BATUTA, type Program } from "../support/program.ts";
 
 /** Changes a text: a config patch, or a function. */
 export type Edit = string | ((text: string, machine: EmulatedMachine) => string);
+
+/** Patches only the files of workers. */
+export function ofWorkers(patch: string): Edit {
+  return (text, machine) => machine.view().isControlPlane ? text : applyPatches(text, [patch]);
+}
 
 /** A command that has ended. */
 export interface Outcome {
@@ -61,8 +66,15 @@ export interface ApplySite extends AsyncDisposable {
   assertConverged(): void;
 }
 
-/** Starts one control plane and two workers, unless the options say otherwise. */
-export async function startApplySite(options: StandaloneOptions = {}): Promise<ApplySite> {
+/**
+ * Starts one control plane and two workers, unless the options say otherwise.
+ *
+ * @param program The command that runs `batuta`.
+ */
+export async function startApplySite(
+  options: StandaloneOptions = {},
+  program: Program = BATUTA,
+): Promise<ApplySite> {
   await using cleanup = new AsyncDisposableStack();
   const root = cleanup.adopt(
     await Deno.makeTempDir(),
@@ -105,7 +117,9 @@ export async function startApplySite(options: StandaloneOptions = {}): Promise<A
     render,
     fileOf: (machine) => Deno.readTextFileSync(originals.get(machine)?.path ?? ""),
     start: (command, ...args) =>
-      owned.use(startRun([command, "--talosconfig", talosconfig, "--config", rendered, ...args])),
+      owned.use(
+        startRun(program, [command, "--talosconfig", talosconfig, "--config", rendered, ...args]),
+      ),
     async apply(code, ...args) {
       const outcome = await site.start("apply", "--yes", ...args).ended;
       assert.equal(outcome.code, code, outcome.output);
@@ -141,9 +155,13 @@ function listLeftovers({ nodes, objects }: ClusterWorld): string[] {
   ];
 }
 
-/** Starts `batuta` without a terminal. */
-export function startRun(args: readonly string[]): Run {
-  const child = batutaCommand({ args: [...args], stdin: "null", stdout: "piped", stderr: "piped" })
+function startRun([program, ...first]: Program, args: readonly string[]): Run {
+  const child = new Deno.Command(program, {
+    args: [...first, ...args],
+    stdin: "null",
+    stdout: "piped",
+    stderr: "piped",
+  })
     .spawn();
   let output = "";
   const read = async (stream: typeof child.stdout): Promise<void> => {
