@@ -33,6 +33,9 @@ export interface Clients {
   eventually<T>(goal: string, check: () => Promise<T>): Promise<T>;
 }
 
+/** The part that needs no server. */
+export type KubernetesClients = Pick<Clients, "kubectl" | "kubeconfig" | "eventually">;
+
 /** Shows a login link at once, because the client waits for it, and a host may have no browser. */
 async function readErrors(name: string, stderr: ReadableStream<BufferSource>): Promise<string> {
   let errors = "";

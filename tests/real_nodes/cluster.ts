@@ -9,7 +9,7 @@ import type { State } from "../../lib/cosi/state/state.ts";
 import { DEFAULT_SEED } from "../../lab/fleet/fleet.ts";
 import { type Hardware, hardwareOf } from "../../lab/hardware.ts";
 import { findKubelets } from "../../lab/node/programs.ts";
-import { type Clients, createClients } from "../acceptance/clients.ts";
+import { type Clients, createClients, type KubernetesClients } from "../acceptance/clients.ts";
 import { parseOptions } from "../acceptance/options.ts";
 import { type Applications, startApplications } from "../support/applications/deployment.ts";
 import { APPLICATION_NAMES, type ApplicationName } from "../support/applications/manifests.ts";
@@ -30,20 +30,27 @@ export const TIMEOUT_MINUTES = 20;
 export const TALOS = { from: "1.12.11", to: "1.13.9" } as const;
 
 /** The outside address that the site uses. */
-const SITE_PATCH = `{apiVersion: v1alpha1, kind: RegistryMirrorConfig, name: quay.io,
+export const SITE_PATCH = `{apiVersion: v1alpha1, kind: RegistryMirrorConfig, name: quay.io,
   endpoints: [{url: "http://mirror.example.org"}]}`;
 
 const WORKER_LABELS = { pool: "edge" };
 
+/** Gives the workers the label that the applications select. */
+export const WORKER_PATCH: string = JSON.stringify({ machine: { nodeLabels: WORKER_LABELS } });
+
 const DIRECTORY_LINE = "logs of the real nodes: ";
 
-/** The cluster "lab". */
-export interface RealCluster extends Clients {
-  readonly state: State;
+/** The applications on real nodes, with or without a server. */
+export interface RealWorkloads extends KubernetesClients {
   readonly applications: Applications;
   readonly databases: Databases;
   /** The lab's folder, in which `ADDRESS/enter` runs a command on a node. */
   readonly directory: string;
+}
+
+/** The cluster "lab". */
+export interface RealCluster extends Clients, RealWorkloads {
+  readonly state: State;
   /** Waits until every machine has passed the health gate with its desired configuration. */
   untilReady(): Promise<unknown>;
 }
@@ -73,7 +80,7 @@ export async function startRealCluster(
   await ctl([
     ...["cluster", "create", "lab", "--talos", talos, "--kubernetes", kubernetes, "--yes"],
     ...[`--control-planes=${CONTROL_PLANE.uuid}`, `--workers=${members.map(({ uuid }) => uuid)}`],
-    `--worker-patch=${JSON.stringify({ machine: { nodeLabels: WORKER_LABELS } })}`,
+    `--worker-patch=${WORKER_PATCH}`,
     ...["--no-wait", `--patch=${SITE_PATCH}`],
   ]);
   const untilReady = (): Promise<unknown> =>
@@ -87,6 +94,27 @@ export async function startRealCluster(
     "--groups=system:masters",
     "--ttl=24h",
   ]);
+  const workloads = await startWorkloads(cleanup, clients, {
+    directory,
+    kubernetes,
+    workers,
+    names,
+  });
+  const channel = cleanup.adopt(await connectTo(lab.endpoint), (opened) => opened.close());
+  return { ...clients, ...workloads, state: createRemoteState(channel), untilReady };
+}
+
+/** Starts the databases, the applications and their users, and waits until the applications are whole. */
+export async function startWorkloads(
+  cleanup: AsyncDisposableStack,
+  clients: KubernetesClients,
+  { directory, kubernetes, workers, names }: {
+    readonly directory: string;
+    readonly kubernetes: string;
+    readonly workers: number;
+    readonly names: readonly ApplicationName[];
+  },
+): Promise<RealWorkloads> {
   const databases = await startDatabases(cleanup, directory);
   const environment = {
     kubernetes,
@@ -98,17 +126,14 @@ export async function startRealCluster(
   };
   const applications = cleanup.use(await startApplications(clients, environment, names));
   if (names.includes("ingress")) {
-    callIngress(cleanup, directory, members.map(({ address }) => address), applications.requests);
+    callIngress(
+      cleanup,
+      directory,
+      WORKERS.slice(0, workers).map(({ address }) => address),
+      applications.requests,
+    );
   }
-  const channel = cleanup.adopt(await connectTo(lab.endpoint), (opened) => opened.close());
-  return {
-    ...clients,
-    state: createRemoteState(channel),
-    applications,
-    databases,
-    directory,
-    untilReady,
-  };
+  return { ...clients, applications, databases, directory };
 }
 
 async function connectClients(cleanup: AsyncDisposableStack, lab: LabServer): Promise<Clients> {
@@ -128,7 +153,9 @@ async function connectClients(cleanup: AsyncDisposableStack, lab: LabServer): Pr
 }
 
 /** Returns the names of their Nodes. */
-async function untilWorkersAcceptPods({ kubectl, eventually }: Clients): Promise<string[]> {
+async function untilWorkersAcceptPods(
+  { kubectl, eventually }: KubernetesClients,
+): Promise<string[]> {
   const read = (field: string): Promise<string> =>
     kubectl([
       "get",

@@ -4,7 +4,7 @@
 
 import { systemClock } from "../../lib/base/clock.ts";
 import { TextLineStream } from "../support/line_stream.ts";
-import type { RealCluster } from "./cluster.ts";
+import type { RealWorkloads } from "./cluster.ts";
 
 /** The running watch. */
 export interface ReadyReplicas extends AsyncDisposable {
@@ -13,7 +13,7 @@ export interface ReadyReplicas extends AsyncDisposable {
 }
 
 /** A watch sees every change, however short. It is opened again when it ends. */
-export function watchReadyReplicas({ kubeconfig }: RealCluster): ReadyReplicas {
+export function watchReadyReplicas({ kubeconfig }: RealWorkloads): ReadyReplicas {
   const [fewest, stop] = [new Map<string, number>(), new AbortController()];
   const files = [`--kubeconfig=${kubeconfig}`, `--cache-dir=${kubeconfig}.cache`];
   const fields = String.raw`{.metadata.name} {.status.readyReplicas}{"\n"}`;

@@ -11,7 +11,7 @@ import {
   valueAt,
 } from "../../../adapters/kubernetes/objects.ts";
 import { systemClock } from "../../../lib/base/clock.ts";
-import type { Client, Clients } from "../../acceptance/clients.ts";
+import type { Client, KubernetesClients } from "../../acceptance/clients.ts";
 import {
   type ApplicationName,
   applicationObjects,
@@ -54,7 +54,7 @@ export async function applyObjects(kubectl: Client, ...items: readonly Tree[]): 
 
 /** Deploys the applications with their client, and waits for them. */
 export async function startApplications(
-  clients: Clients,
+  clients: KubernetesClients,
   environment: Environment,
   names: readonly ApplicationName[],
 ): Promise<Applications> {
@@ -103,7 +103,7 @@ async function listUnready(kubectl: Client, names: readonly string[]): Promise<s
   });
 }
 
-async function redeploy({ kubectl, eventually }: Clients): Promise<void> {
+async function redeploy({ kubectl, eventually }: KubernetesClients): Promise<void> {
   await kubectl(["rollout", "restart", IN_NAMESPACE, "deployment/web"]);
   await eventually("only new replicas exist", async () => {
     await kubectl(["rollout", "status", IN_NAMESPACE, "deployment/web", "--timeout=30s"]);
