@@ -79,6 +79,21 @@ function refuseIfNeeded(plan: ApplyPlan, survey: Survey, notes: Notes, retry = f
   if (trouble !== undefined) throw refused(trouble);
 }
 
+/** Without the Kubernetes API, a failed upgrade looks like a stale installer, which starts none. */
+function refuseUnknownUpgrade({ nodes }: ApplyPlan): void {
+  const suspects = nodes.filter((node) => {
+    const installer = findInstaller(node.wanted);
+    return !node.isReady && installer !== undefined && !runsInstaller(node, installer);
+  });
+  if (suspects.length === 0) return;
+  throw refused(
+    `${
+      namesOf(suspects)
+    } is not ready and runs another image than its file names, but the files change nothing. ` +
+      'If an upgrade has failed there, run "talosctl rollback" on it, and repeat the command.',
+  );
+}
+
 async function askForConsent({ yes }: ApplyOptions, { terminal }: ApplyPorts): Promise<void> {
   if (yes) return;
   if (terminal.confirm === undefined) {
@@ -130,6 +145,7 @@ async function run(options: ApplyOptions, ports: ApplyPorts, scope: Scope): Prom
   if (typeof lease === "string" && options.lease !== false) throw withoutLease(lease);
   const isClean = typeof lease === "string" ||
     lease.holder === "" && Object.keys(notes).length === 0;
+  if (isIdle && typeof lease === "string") refuseUnknownUpgrade(plan);
   if (isIdle && isClean) return describeSuccess(plan, plan.nodes, false);
   if (!isIdle) await askForConsent(options, ports);
   // Most runs in CI change nothing, and need none of the controllers.

@@ -117,7 +117,8 @@ export async function runKills(user: ApplySite, plan: KillPlan): Promise<number>
   }
   const { hasApi } = site.world;
   await user.applyInVain(files, !hasApi ? 3 : isBad ? 1 : 0);
-  if (isBad) await user.apply(original, 0, { lease: hasApi });
+  // The upgrade of the only control plane has taken its record down with the Kubernetes API.
+  if (isBad) await user.apply(original, hasApi ? 0 : 1, { lease: hasApi });
   return kills;
 }
 
