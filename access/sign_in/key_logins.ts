@@ -24,6 +24,7 @@ import {
   readPlainKey,
   USER_KEY_LIFETIME_MS,
 } from "../signature/public_key.ts";
+import { PROGRAM_ENTRY } from "../signature/signed_call.ts";
 import { type Confirmations, PROMPT_LIFETIME_MS } from "./confirmations.ts";
 import { createLimit, sourceOf } from "./limits.ts";
 import { parseEmail } from "./email.ts";
@@ -81,7 +82,7 @@ export class KeyLogins {
    */
   async register(
     request: RegisterPublicKeyRequest,
-    { remoteAddress }: CallContext,
+    { remoteAddress, metadata }: CallContext,
   ): Promise<{ loginUrl: string; publicKeyId: string }> {
     const { state, clock, url } = this.#site;
     this.#limit(sourceOf(remoteAddress));
@@ -102,11 +103,12 @@ export class KeyLogins {
     };
     this.#pending.issue(sourceOf(remoteAddress), pending, key.id);
     const minutes = Math.round((key.expiresMs - clock.nowMs()) / 60_000);
+    const program = key.userId.replace(/ ?<[^<>]*>$/, "") || metadata.text(PROGRAM_ENTRY);
     const path = this.#confirmations.ask({
       ...owner,
       title: "Let a program act as you?",
       facts: [
-        ["Program name (unverified)", key.userId.replace(/ ?<[^<>]*>$/, "") || "(no name)"],
+        ["Program name (unverified)", program || "(no name)"],
         ["Key", key.id],
         ["Permissions", role === undefined ? "same as yours" : `same as yours, at most ${role}`],
         ["Valid for", minutes % 60 === 0 ? `${minutes / 60} h` : `${minutes} min`],

@@ -3,10 +3,10 @@
 /** Validates PGP and ECDSA public keys before they are registered. @module */
 
 import { Buffer } from "node:buffer";
-import { createHash, createPublicKey, type KeyObject } from "node:crypto";
+import { createPublicKey, type KeyObject } from "node:crypto";
 import { CodedError } from "../../lib/base/errors.ts";
 import { isEmail } from "../../resources/auth/names.ts";
-import { MAX_SKEW_MS } from "./signed_call.ts";
+import { MAX_SKEW_MS, plainKeyIdOf } from "./signed_call.ts";
 
 /** A public key that may be stored. */
 export interface CheckedKey {
@@ -88,7 +88,7 @@ function findP256Key(pem: string): KeyObject | undefined {
   }
 }
 
-/** Validates a browser's ECDSA P-256 key. Throws `invalidArgument` with the reason. */
+/** Validates an ECDSA P-256 key. Throws `invalidArgument` with the reason. */
 export function readPlainKey(
   sent: { readonly pem: string; readonly notBeforeMs: number; readonly notAfterMs: number },
   rules: KeyRules,
@@ -98,6 +98,6 @@ export function readPlainKey(
   checkTimes(sent.notBeforeMs, sent.notAfterMs, rules);
   const { x = "", y = "" } = key.export({ format: "jwk" });
   const point = [Buffer.of(4), Buffer.from(x, "base64url"), Buffer.from(y, "base64url")];
-  const id = `${createHash("sha256").update(Buffer.concat(point)).digest("base64url")}=`;
+  const id = plainKeyIdOf(Buffer.concat(point));
   return { id, kind: "plain", text: sent.pem, userId: "", expiresMs: sent.notAfterMs };
 }

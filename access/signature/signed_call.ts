@@ -136,3 +136,11 @@ export function claimOfRequest(
  * the key issued for programs valid.
  */
 export const LOGOUT_ENTRY = "batuta-logout";
+
+/** Metadata with which a login names its program, because a plain key has no user ID. */
+export const PROGRAM_ENTRY = "batuta-program";
+
+/** The ID by which signatures refer to an ECDSA key, from its uncompressed point. */
+export function plainKeyIdOf(point: Uint8Array): string {
+  return `${createHash("sha256").update(point).digest("base64url")}=`;
+}

@@ -6,7 +6,7 @@ import { Buffer } from "node:buffer";
 import { type Clock, systemClock } from "../../lib/base/clock.ts";
 import { CodedError } from "../../lib/base/errors.ts";
 import { Metadata } from "../../lib/rpc/grpc/metadata.ts";
-import { COVERED, ENTRIES } from "./signed_call.ts";
+import { COVERED, ENTRIES, plainKeyIdOf } from "./signed_call.ts";
 
 /** Signs calls under one name. */
 export interface Signer {
@@ -14,6 +14,15 @@ export interface Signer {
   /** Adds the signature to a call's metadata. Pass it as the `sign` option of a channel. */
   readonly sign: (path: string, metadata: Metadata) => Promise<Metadata>;
 }
+
+/** An ECDSA P-256 key, which the protocol calls plain. */
+export interface PlainKey {
+  readonly id: string;
+  /** The private key, in base64. */
+  readonly pkcs8: string;
+}
+
+const P256 = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 
 /** Decodes an `OMNI_SERVICE_ACCOUNT_KEY` value; `undefined` if the text is not one. */
 export function decodeServiceKey(
@@ -43,23 +52,62 @@ export async function openSigner(
       `Cannot sign as "${name}": the key must be a private PGP key of type Ed25519 without a passphrase`,
     );
   }
-  const keyId = key.getFingerprint();
-  const sign = async (method: string, metadata: Metadata): Promise<Metadata> => {
-    const seconds = Math.floor(clock.nowMs() / 1000);
-    const dated = new Metadata([...metadata.toFields(), ENTRIES.timestamp, String(seconds)]);
-    const covered = COVERED.map((entry) => [entry, dated.has(entry) ? dated.getAll(entry) : null]);
-    const payload = JSON.stringify({ headers: Object.fromEntries(covered), method });
-    const signed = await pgp.sign({
-      message: await pgp.createMessage({ binary: new TextEncoder().encode(payload) }),
+  return signerOf(name, key.getFingerprint(), clock, async (binary) =>
+    await pgp.sign({
+      message: await pgp.createMessage({ binary }),
       signingKeys: key,
       signingKeyIDs: key.getKeyID(),
       detached: true,
       format: "binary",
       // The server decides whether the key has expired; the time of the call is in the payload.
       date: key.getCreationTime(),
-    });
-    const packet = Buffer.from(signed).toString("base64");
-    const signature = `siderov1 ${name} ${keyId} ${packet}`;
+    }));
+}
+
+/** Loads the private half of an ECDSA P-256 key. Throws `invalidArgument` if it is damaged. */
+export async function openPlainSigner(name: string, { id, pkcs8 }: PlainKey): Promise<Signer> {
+  const key = await crypto.subtle.importKey("pkcs8", Buffer.from(pkcs8, "base64"), P256, false, [
+    "sign",
+  ]).catch(() => {
+    const message = `Cannot sign as "${name}": the saved key is damaged; log in again`;
+    throw new CodedError("invalidArgument", message);
+  });
+  return signerOf(
+    name,
+    id,
+    systemClock,
+    async (text) => new Uint8Array(await crypto.subtle.sign(P256, key, text)),
+  );
+}
+
+/** Generates an ECDSA P-256 key, which signs without the OpenPGP library. */
+export async function generatePlainKey(): Promise<PlainKey & { readonly publicPem: string }> {
+  const { publicKey, privateKey } = await crypto.subtle.generateKey(P256, true, ["sign"]);
+  const id = plainKeyIdOf(new Uint8Array(await crypto.subtle.exportKey("raw", publicKey)));
+  // A command that revokes the key would take such an ID for an option.
+  if (id.startsWith("-")) return generatePlainKey();
+  const spki = new Uint8Array(await crypto.subtle.exportKey("spki", publicKey)).toBase64();
+  const lines = spki.replace(/.{1,64}/g, "$&\n");
+  return {
+    id,
+    pkcs8: new Uint8Array(await crypto.subtle.exportKey("pkcs8", privateKey)).toBase64(),
+    publicPem: `-----BEGIN PUBLIC KEY-----\n${lines}-----END PUBLIC KEY-----\n`,
+  };
+}
+
+function signerOf(
+  name: string,
+  keyId: string,
+  clock: Pick<Clock, "nowMs">,
+  signBytes: (text: Uint8Array<ArrayBuffer>) => Promise<Uint8Array>,
+): Signer {
+  const sign = async (method: string, metadata: Metadata): Promise<Metadata> => {
+    const seconds = Math.floor(clock.nowMs() / 1000);
+    const dated = new Metadata([...metadata.toFields(), ENTRIES.timestamp, String(seconds)]);
+    const covered = COVERED.map((entry) => [entry, dated.has(entry) ? dated.getAll(entry) : null]);
+    const payload = JSON.stringify({ headers: Object.fromEntries(covered), method });
+    const signed = await signBytes(new TextEncoder().encode(payload));
+    const signature = `siderov1 ${name} ${keyId} ${Buffer.from(signed).toString("base64")}`;
     const fields = [ENTRIES.payload, payload, ENTRIES.signature, signature];
     return new Metadata([...dated.toFields(), ...fields]);
   };

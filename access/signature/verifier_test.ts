@@ -7,7 +7,7 @@ import { Metadata } from "../../lib/rpc/grpc/metadata.ts";
 import { readPgpKey, readPlainKey } from "./public_key.ts";
 import { type Claim, claimOfCall, ENTRIES } from "./signed_call.ts";
 import { generateKey } from "./new_key.ts";
-import { openSigner } from "./signer.ts";
+import { generatePlainKey, openPlainSigner, openSigner } from "./signer.ts";
 import { createVerifier } from "./verifier.ts";
 
 const HOUR = 3_600_000;
@@ -32,6 +32,20 @@ Deno.test("createVerifier() rejects every truncated or modified signature", asyn
     const changed = Buffer.from(signature.map((byte, index) => index === at ? byte ^ 0x10 : byte));
     equal(await verify(text, changed), false, `changed at ${at}`);
   }
+});
+
+Deno.test("a plain key signs under the ID that the server gives it", async () => {
+  const [key, other] = [await generatePlainKey(), await generatePlainKey()];
+  const times = { notBeforeMs: Date.now(), notAfterMs: Date.now() + HOUR };
+  const stored = readPlainKey({ pem: key.publicPem, ...times }, rules());
+  const verifies = async (signing: typeof key): Promise<boolean> => {
+    const metadata = await (await openPlainSigner("a", signing)).sign("/a", new Metadata());
+    const { keyId, text, signature } = claimOfCall({ path: "/a", metadata }, Date.now());
+    return keyId === stored.id && await createVerifier(stored)(text, signature);
+  };
+  equal(await verifies(key), true);
+  equal(await verifies({ ...other, id: key.id }), false);
+  await rejects(verifies({ ...key, pkcs8: key.pkcs8.slice(9) }), /damaged; log in again/);
 });
 
 Deno.test("a client whose clock is past the key's expiry or before its creation still signs", async () => {

@@ -61,9 +61,13 @@ Deno.test("serve, ctl login and key admin grant access, across a restart and aft
     /different fingerprint/,
   );
   const login = batuta("ctl", ...(await first.prints(LOGIN)).split(" "));
-  await ann.answer(await login.prints(CONFIRM_URL));
+  const confirmUrl = await login.prints(CONFIRM_URL);
+  match((await ann.view(confirmUrl)).question?.facts[0]?.[1] ?? "", /^batuta ctl \S+ on \S+$/);
+  await ann.answer(confirmUrl);
   match(await succeeds(login), /logged in to .* as ann@example.org/);
   strictEqual(((await Deno.stat(`${home}/batuta/logins.json`)).mode ?? 0) & 0o777, 0o600);
+  // Each command would load the OpenPGP library for such a key.
+  doesNotMatch(await Deno.readTextFile(`${home}/batuta/logins.json`), /PGP PRIVATE KEY/);
   const { errors: log } = await first.stop();
   for (const secret of [link.slice(-43), PASSWORD]) ok(!log.includes(secret));
 

@@ -4,11 +4,12 @@
  * The saved contexts of `batuta ctl`. A context is a name for one server, with its CA and login.
  *
  * `logins.json` is keyed by the server's URL, so that a kubeconfig, which names the URL, does not
- * depend on names or on the current context. Release 0.2.0 reads and writes the same file.
+ * depend on names or on the current context.
  *
  * @module
  */
 
+import type { PlainKey } from "../../../access/signature/signer.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { decodeLeniently } from "../../../lib/base/text_encoding.ts";
 import { homeVariable, HOST, ownConfigFile } from "../../platform.ts";
@@ -18,8 +19,13 @@ import { replacePrivateFile, withFileLock } from "../../replace_file.ts";
 export interface Login {
   /** The CA to trust, in PEM. */
   readonly ca?: string | undefined;
-  readonly key?: { readonly identity: string; readonly armored: string; readonly untilMs: number };
+  readonly key?: LoginKey;
 }
+
+/** The key of a login. Up to 0.7.0 it was a PGP key in ASCII armor. */
+export type LoginKey =
+  & { readonly identity: string; readonly untilMs: number }
+  & (PlainKey | { readonly armored: string });
 
 /** A named server. */
 export interface Context extends Login {

@@ -10,7 +10,7 @@
 import type { Signer } from "../../../access/signature/signer.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
-import type { Login } from "./contexts.ts";
+import type { Login, LoginKey } from "./contexts.ts";
 
 /**
  * The environment variables for a bearer token, and for a service account key in the order in which
@@ -47,11 +47,15 @@ export async function findSigner(server: string, { key }: Login): Promise<Signer
 }
 
 /** The signer of a saved login. */
-export async function openLogin(server: string, key: NonNullable<Login["key"]>): Promise<Signer> {
-  const { openSigner } = await import("../../../access/signature/signer.ts");
-  if (Date.now() < key.untilMs) return await openSigner(key.identity, key.armored);
-  throw new CodedError(
-    "unauthenticated",
-    `Your login has expired: run "${sh`batuta ctl login ${server}`}"`,
-  );
+export async function openLogin(server: string, key: LoginKey): Promise<Signer> {
+  if (key.untilMs <= Date.now()) {
+    throw new CodedError(
+      "unauthenticated",
+      `Your login has expired: run "${sh`batuta ctl login ${server}`}"`,
+    );
+  }
+  const { openPlainSigner, openSigner } = await import("../../../access/signature/signer.ts");
+  return await ("pkcs8" in key
+    ? openPlainSigner(key.identity, key)
+    : openSigner(key.identity, key.armored));
 }

@@ -2,11 +2,11 @@
 
 /** `batuta ctl login` and `logout`: create a key for the CLI and have the user confirm it in a browser. @module */
 
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { CA_PATH, fingerprintOf } from "../../../access/sign_in/ca_fingerprint.ts";
 import { USER_KEY_LIFETIME_MS } from "../../../access/signature/public_key.ts";
-import { generateKey } from "../../../access/signature/new_key.ts";
-import { LOGOUT_ENTRY } from "../../../access/signature/signed_call.ts";
-import { openSigner } from "../../../access/signature/signer.ts";
+import { LOGOUT_ENTRY, PROGRAM_ENTRY } from "../../../access/signature/signed_call.ts";
+import { generatePlainKey } from "../../../access/signature/signer.ts";
 import { childEnvironment } from "../../../lib/base/child_environment.ts";
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import { VERSION } from "../../../lib/base/version.ts";
@@ -28,7 +28,7 @@ import {
   readContexts,
   saveLogin,
 } from "./contexts.ts";
-import { findKeyVariable } from "./credentials.ts";
+import { findKeyVariable, openLogin } from "./credentials.ts";
 
 /** Options of `login`. */
 export interface LoginOptions extends ConnectOptions {
@@ -86,7 +86,7 @@ function openBrowser(url: string): void {
 /** Revokes the key of a login. A key that the server rejects is already invalid. */
 async function revoke(server: string, { ca, key }: Login): Promise<void> {
   if (key === undefined || key.untilMs <= Date.now()) return;
-  const signer = await openSigner(key.identity, key.armored);
+  const signer = await openLogin(server, key);
   const channel = await connectTo(server, ca, signer);
   try {
     await createClient(AuthService, channel).revokePublicKey({ publicKeyId: signer.keyId }, {
@@ -110,22 +110,21 @@ export async function runLogin(url: string | undefined, options: LoginOptions): 
   const ca = fingerprint === undefined ? before.ca : await fetchCa(server, fingerprint);
   const channel = await connectTo(server, ca);
   try {
-    const untilMs = Date.now() + USER_KEY_LIFETIME_MS;
-    const { publicKey, privateKey: armored } = await generateKey({
-      name: `batuta ctl ${VERSION} on ${Deno.hostname()}`,
-      // OpenPGP requires an email address. The server uses the identity in the request.
-      email: "ctl@batuta.invalid",
-      lifetimeMs: USER_KEY_LIFETIME_MS,
-    });
+    const nowMs = Date.now();
+    const untilMs = nowMs + USER_KEY_LIFETIME_MS;
+    const { publicPem: keyPem, ...key } = await generatePlainKey();
+    const [notBefore, notAfter] = [timestampFromMs(nowMs), timestampFromMs(untilMs)];
+    // Metadata must be printable ASCII.
+    const program = `batuta ctl ${VERSION} on ${Deno.hostname().replace(/[^!-~]/gu, "?")}`;
     const { loginUrl, publicKeyId } = await createClient(AuthService, channel).registerPublicKey({
-      publicKey: { pgpData: new TextEncoder().encode(publicKey) },
+      publicKey: { plainKey: { keyPem, notBefore, notAfter } },
       identity: { email },
       ...(role === undefined ? {} : { role, skipUserRole: true }),
-    });
+    }, { metadata: { [PROGRAM_ENTRY]: program } });
     console.error(`Confirm the key ${publicKeyId} in a browser:\n  ${loginUrl}`);
     if (options.browser && /^https?:\/\//.test(loginUrl)) openBrowser(loginUrl);
     const { identity } = await createClient(SignInService, channel).awaitKey({ publicKeyId });
-    saveLogin(server, { name, ca, key: { identity, armored, untilMs } });
+    saveLogin(server, { name, ca, key: { identity, ...key, untilMs } });
     writeOutput(`logged in to ${server} as ${identity} until ${new Date(untilMs).toISOString()}\n`);
     console.error(`The current context is now "${findContextOf(server)?.name}"`);
   } finally {
