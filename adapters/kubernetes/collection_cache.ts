@@ -12,6 +12,7 @@
 
 import type { Clock } from "../../lib/base/clock.ts";
 import { CodedError } from "../../lib/base/errors.ts";
+import { Slicer } from "../../lib/base/slicer.ts";
 import type { CallOptions, KubernetesCaller } from "./caller.ts";
 import { type Collection, isSame, mayLag, MIN_CACHED, reducePage, sharing } from "./collections.ts";
 import { asText, asTree, type Tree } from "./objects.ts";
@@ -33,7 +34,17 @@ const UNREAD_MS = 15 * 60_000;
 /** Bounds the effect of an API server whose watches omit changes, in ms. */
 const MAX_AGE_MS = 60 * 60_000;
 
+/** Waiters that work for long get an event-loop tick each. */
+const turns = new Slicer({ sliceMs: 4 });
+
 type Caller = Pick<KubernetesCaller, "call" | "stream">;
+
+interface Ports {
+  readonly caller: Caller;
+  readonly clock: Clock;
+  /** Lets other work use the thread. */
+  readonly pause: () => Promise<void>;
+}
 
 /** The reduced objects of one collection of one cluster. */
 class Informer<T> {
@@ -43,6 +54,7 @@ class Informer<T> {
   readonly #collection: Collection<T>;
   readonly #caller: Caller;
   readonly #clock: Clock;
+  readonly #pause: Ports["pause"];
   readonly #objects = new Map<string, T>();
   #array: readonly T[] | undefined;
   #version = "";
@@ -50,13 +62,14 @@ class Informer<T> {
   #readMs: number;
 
   constructor(
-    { caller, clock }: { caller: Caller; clock: Clock },
+    { caller, clock, pause }: Ports,
     target: KubernetesTarget,
     collection: Collection<T>,
     first: Page,
   ) {
     this.#caller = caller;
     this.#clock = clock;
+    this.#pause = pause;
     this.#target = target;
     this.#collection = collection;
     this.#readMs = clock.nowMs();
@@ -90,7 +103,10 @@ class Informer<T> {
     const [path, { signal }] = [asQuery(this.#collection.path), this.stop];
     const options = { signal, isMetadataOnly: this.#collection.isMetadataOnly };
     while (next !== "") {
-      next = this.#add(await readPage(this.#caller, this.#target, path, next, options));
+      const page = await readPage(this.#caller, this.#target, path, next, options);
+      // Parsing a page and reducing it each take long.
+      await this.#pause();
+      next = this.#add(page);
     }
   }
 
@@ -149,11 +165,11 @@ function keyOf({ metadata }: Tree): string {
 
 /** The cached collections of all clusters. */
 export class CollectionCache {
-  readonly #ports: { caller: Caller; clock: Clock };
+  readonly #ports: Ports;
   readonly #informers = new Map<Collection<unknown>, Map<string, Informer<unknown>>>();
 
-  constructor(caller: Caller, clock: Clock) {
-    this.#ports = { caller, clock };
+  constructor(caller: Caller, clock: Clock, pause: Ports["pause"] = () => turns.wait()) {
+    this.#ports = { caller, clock, pause };
   }
 
   /** The list of a cached collection goes on after its reader has given up, for the next one. */
@@ -162,7 +178,7 @@ export class CollectionCache {
     collection: Collection<T>,
     options: CallOptions = {},
   ): Promise<readonly T[]> => {
-    const { caller } = this.#ports;
+    const { caller, pause } = this.#ports;
     if (!collection.isCached) return await listPages(caller, target, collection, options);
     const informers = this.#informers.getOrInsert(collection, new Map()) as Map<
       string,
@@ -184,6 +200,8 @@ export class CollectionCache {
       );
     }
     await untilAborted(informer.listed, target, options.signal);
+    // Without I/O, the work of all readers on all their collections would block the thread as one.
+    await pause();
     const objects = informer.read(target);
     if (mayLag(objects)) return objects;
     informer.stop.abort();

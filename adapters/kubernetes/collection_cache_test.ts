@@ -21,7 +21,12 @@ class Api implements Disposable {
   readonly clock = virtualClock();
   readonly pods = new Map<string, Tree>();
   readonly events: Tree[] = [];
-  readonly cache = new CollectionCache({ call: this.#call(), stream: this.#stream() }, this.clock);
+  readonly cache = new CollectionCache(
+    { call: this.#call(), stream: this.#stream() },
+    this.clock,
+    () => Promise.resolve(void this.pauses++),
+  );
+  pauses = 0;
   lists = 0;
   watches = 0;
   /** The watches up to this number have lost their connection. */
@@ -159,4 +164,12 @@ Deno.test("a new cluster with the name of a deleted one has its own objects", as
   await api.read();
   const authority = { ...TARGET.authority, crt: "another" };
   deepStrictEqual(await api.read({ ...TARGET, authority }), [200, 0, 2]);
+});
+
+Deno.test("other work runs within each further page, and before each reader", async () => {
+  using api = new Api(1_200);
+  await api.read();
+  strictEqual(api.pauses, 3);
+  await api.read();
+  strictEqual(api.pauses, 4);
 });

@@ -15,6 +15,7 @@ import {
   listBlockersElsewhere,
   type ReserveRoom,
 } from "../../../adapters/kubernetes/room.ts";
+import { finish, type Steps } from "../../../lib/base/steps.ts";
 import {
   type TrackedWorkload,
   TrackedWorkload_Pin as Pin,
@@ -25,14 +26,24 @@ import { type ClusterPods, countWanted, isStorage, type Replica } from "./replic
 
 /** The records of those of these workloads that have a ready replica. */
 export function takeBaseline(cluster: ClusterPods, names: Iterable<string>): TrackedWorkload[] {
+  return finish(takeBaselineInSteps(cluster, names));
+}
+
+/** {@linkcode takeBaseline} with a step for each node and each workload. */
+export function* takeBaselineInSteps(
+  cluster: ClusterPods,
+  names: Iterable<string>,
+): Steps<TrackedWorkload[]> {
   const workloads = [...names].map((name) =>
     cluster.replicas.get(name)?.filter(({ isReady }) => isReady) ?? []
   );
-  const pins = findPins(cluster, workloads);
-  return workloads.flatMap((ready) => {
+  const pins = yield* findPins(cluster, workloads);
+  const records: TrackedWorkload[] = [];
+  for (const ready of workloads) {
     const [first] = ready;
+    if (first === undefined) continue;
     const startsMs = ready.map(({ startMs }) => startMs).filter((ms) => ms > 0);
-    return first === undefined ? [] : create(TrackedWorkloadSchema, {
+    records.push(create(TrackedWorkloadSchema, {
       name: first.workload,
       apiVersion: first.apiVersion,
       revision: first.revision,
@@ -43,8 +54,10 @@ export function takeBaseline(cluster: ClusterPods, names: Iterable<string>): Tra
       hasStrictBudget: predictRefusal(cluster.budgets, first) !== undefined,
       capacity: capacityFor(first, cluster.nodes),
       startMs: startsMs.length > 0 ? Math.min(...startsMs) : 0,
-    });
-  });
+    }));
+    yield;
+  }
+  return records;
 }
 
 /** Whether a workload, as `KIND NAMESPACE/NAME`, is among those that a user has named. */
@@ -70,12 +83,13 @@ export function byNeedForRoom(left: readonly Replica[], right: readonly Replica[
 }
 
 /** Simulates the drain of each node by itself. */
-function findPins(cluster: ClusterPods, workloads: readonly Replica[][]): Map<string, Pin> {
+function* findPins(cluster: ClusterPods, workloads: readonly Replica[][]): Steps<Map<string, Pin>> {
   const pins = new Map<string, Pin>();
   const beginReservations = findFreeRoom(cluster);
   for (
     const pods of Map.groupBy(workloads.toSorted(byNeedForRoom).flat(), ({ node }) => node).values()
   ) {
+    yield;
     const reserve = beginReservations();
     for (const pod of pods) {
       if (!pins.get(pod.workload)) pins.set(pod.workload, pinOf(pod, cluster, reserve));

@@ -3,8 +3,12 @@
 /** Predicts, from the pods of a cluster, which workloads the drains of a rollout stop for or take down. @module */
 
 import { asText, valueAt } from "../../../adapters/kubernetes/objects.ts";
-import { TrackedWorkload_Pin as Pin } from "../../../proto/gen/batuta/drain_pb.ts";
-import { isAmong, takeBaseline } from "./baseline.ts";
+import { finish, type Steps } from "../../../lib/base/steps.ts";
+import {
+  type TrackedWorkload,
+  TrackedWorkload_Pin as Pin,
+} from "../../../proto/gen/batuta/drain_pb.ts";
+import { isAmong, takeBaselineInSteps } from "./baseline.ts";
 import { type ClusterContext, type DrainRequest, isInPlace, type Workload } from "./facts.ts";
 import { findKeptReplicas, listLaterMembers } from "./kept_replicas.ts";
 import { listBlockingBudgets } from "./pod_budgets.ts";
@@ -31,12 +35,23 @@ export interface DrainForecast {
   readonly failing: readonly string[];
 }
 
-export function forecastDrains(facts: ForecastFacts): DrainForecast {
-  const { cluster, nodes, exempt } = facts;
+/** The records of the protected workloads that have a pod on the drained nodes. */
+export function recordDrainedWorkloads(
+  { cluster, nodes, exempt }: Pick<ForecastFacts, "cluster" | "nodes" | "exempt">,
+): Steps<TrackedWorkload[]> {
+  const names = [...cluster.replicas].flatMap(([name, pods]) =>
+    pods.some(({ node }) => nodes.has(node)) && !isAmong(name, exempt) ? name : []
+  );
+  return takeBaselineInSteps(cluster, names);
+}
+
+export function forecastDrains(
+  facts: ForecastFacts,
+  records: readonly TrackedWorkload[] = finish(recordDrainedWorkloads(facts)),
+): DrainForecast {
+  const { cluster, nodes } = facts;
   const isDrained = ({ node }: { readonly node: string }): boolean => nodes.has(node);
-  const names = [...cluster.replicas]
-    .flatMap(([name, pods]) => pods.some(isDrained) && !isAmong(name, exempt) ? name : []);
-  const workloads = takeBaseline(cluster, names).map((record): Workload => {
+  const workloads = records.map((record): Workload => {
     const pods = cluster.replicas.get(record.name) ?? [];
     return { record: { ...record, isReplicated: countReady(pods, facts) > 1 }, pods };
   });

@@ -5,7 +5,9 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import type { Tree } from "../../../adapters/kubernetes/objects.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
+import { finish } from "../../../lib/base/steps.ts";
 import { takeBaseline } from "./baseline.ts";
+import { recordDrainedWorkloads } from "./forecast.ts";
 import { readClusterPods } from "./replicas.ts";
 import { TestCluster } from "./testing_cluster.ts";
 import type { App } from "./testing_objects.ts";
@@ -218,4 +220,14 @@ Deno.test("a plain reboot evicts a failed replacement only if it is the only rep
     match(await outcomeOf(rollout), /^open .* 1$/);
     strictEqual(rollout.cluster.evicted.length, evictions);
   }
+});
+
+Deno.test("a plan records only the workloads of its nodes, and can pause after each", async () => {
+  const apps = ["ab", "ab", "bc"].map((nodes, at) => web(nodes, { name: `web${at}` }));
+  const test = new TestCluster([..."abc"], 8, apps, () => 0);
+  const cluster = await readClusterPods((path) => Promise.resolve(test.list(path)));
+  const steps = () => recordDrainedWorkloads({ cluster, nodes: new Set("a"), exempt: [] });
+  deepStrictEqual(finish(steps()).map(({ name }) => name.slice(-4)), ["web0", "web1"]);
+  // Two nodes and two workloads.
+  strictEqual([...steps()].length, 4);
 });

@@ -3,6 +3,7 @@
 /** Splits long loops into time slices, so that they do not block the event loop. @module */
 
 import { Slicer } from "../../base/slicer.ts";
+import type { Steps } from "../../base/steps.ts";
 
 /** All long loops over resources share one time slice in each tick. */
 export const longLoops = new Slicer({ sliceMs: 4, renewal: "turn" });
@@ -36,6 +37,16 @@ async function filterMany<T>(
     if (pause !== undefined) await pause;
   }
   return passed;
+}
+
+/** Runs a computation in time slices. */
+export async function finishInSlices<T>(steps: Steps<T>): Promise<T> {
+  for (;;) {
+    const step = steps.next();
+    if (step.done) return step.value;
+    const pause = longLoops.pause();
+    if (pause !== undefined) await pause;
+  }
 }
 
 /** The number of promises to resolve before their continuations run. */

@@ -13,7 +13,10 @@ import { isMovable } from "../../../controllers/rollout/drain/rule.ts";
 import { isStandby } from "../../../controllers/rollout/drain/standbys.ts";
 import { ctl } from "../../../lib/base/shell.ts";
 import { listedNames } from "../../../lib/base/words.ts";
-import { TrackedWorkload_Pin as Pin } from "../../../proto/gen/batuta/drain_pb.ts";
+import {
+  type TrackedWorkload,
+  TrackedWorkload_Pin as Pin,
+} from "../../../proto/gen/batuta/drain_pb.ts";
 
 const MAX_NAMES = 20;
 
@@ -47,7 +50,7 @@ export interface DrainText {
 
 type Drains = PlannedDrains & ForecastFacts;
 
-export function describeDrains(drains: Drains): DrainText {
+export function describeDrains(drains: Drains, records?: readonly TrackedWorkload[]): DrainText {
   const { cluster, kind, exempt, accepted = [], waitsForReplicas } = drains;
   if (cluster.nodes.length === 1) {
     const end = isInPlace(drains) ? "" : ", and all stop while it is down";
@@ -57,7 +60,7 @@ export function describeDrains(drains: Drains): DrainText {
       atStake: [],
     };
   }
-  const forecast = forecastDrains(drains);
+  const forecast = forecastDrains(drains, records);
   const known = new Set(cluster.pods.map(({ workload }) => withoutKind(workload)));
   const named = (name: string): string => known.has(name) ? name : `${name} (not found)`;
   const stakes = waitsForReplicas ? [...forecast.atStake] : [];

@@ -2,14 +2,16 @@
 
 /** Finds the drains of a change, and reads the pods that they concern. @module */
 
+import { mayLag } from "../../../adapters/kubernetes/collections.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
+import { recordDrainedWorkloads } from "../../../controllers/rollout/drain/forecast.ts";
 import { findMissingObjects } from "../../../controllers/rollout/drain/missing_objects.ts";
 import { readClusterPods } from "../../../controllers/rollout/drain/replicas.ts";
 import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
 import { readMachineSettings } from "../../../controllers/shared/machine_settings.ts";
 import { withScales } from "../../../controllers/rollout/drain/scales.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
-import { longLoops } from "../../../lib/cosi/state/slices.ts";
+import { finishInSlices, longLoops } from "../../../lib/cosi/state/slices.ts";
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Reboot, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
@@ -96,11 +98,15 @@ export async function planDrains(
   try {
     const scaled = await withScales(await readClusterPods(list), find);
     const cluster = { ...scaled, missing: await findMissingObjects(scaled, { list, find }) };
-    // With many workloads, each of the next two steps takes long.
-    await longLoops.pause();
-    const waitMs = drains.waitsForReplicas ? estimateReplicaWaitMs(cluster, drains, atOnce) : 0;
-    await longLoops.pause();
-    return { ...describeDrains({ ...drains, cluster, nowMs }), waitMs };
+    // With many workloads each step takes long, so other work goes first.
+    const pause = () => mayLag(cluster.listed) ? longLoops.wait() : undefined;
+    await pause();
+    const records = await finishInSlices(recordDrainedWorkloads({ ...drains, cluster }));
+    const waitMs = drains.waitsForReplicas
+      ? estimateReplicaWaitMs(cluster, drains, atOnce, records)
+      : 0;
+    await pause();
+    return { ...describeDrains({ ...drains, cluster, nowMs }, records), waitMs };
   } catch (error) {
     const facts = [`The workloads that cannot move are unknown, because ${whyUnknown(error)}.`];
     return { facts, warnings: [], atStake: [], waitMs: 0 };

@@ -2,15 +2,17 @@
 
 /** Estimates how long the drains of a rollout wait for replicas. @module */
 
-import { isAmong, takeBaseline } from "../../../controllers/rollout/drain/baseline.ts";
 import {
   type DrainRequest,
   isInPlace,
   type Workload,
 } from "../../../controllers/rollout/drain/facts.ts";
+import { recordDrainedWorkloads } from "../../../controllers/rollout/drain/forecast.ts";
 import type { ClusterPods, Replica } from "../../../controllers/rollout/drain/replicas.ts";
 import { isMovable } from "../../../controllers/rollout/drain/rule.ts";
 import { STAYS_READY_MS } from "../../../controllers/safety/timers.ts";
+import { finish } from "../../../lib/base/steps.ts";
+import type { TrackedWorkload } from "../../../proto/gen/batuta/drain_pb.ts";
 
 /** The assumed time for a taint or a cordon, an eviction and the scheduler, in ms. */
 const EVICTION_MS = 5_000;
@@ -32,10 +34,10 @@ export function estimateReplicaWaitMs(
   cluster: ClusterPods,
   drains: Drains,
   atOnce: number,
+  records: readonly TrackedWorkload[] = finish(recordDrainedWorkloads({ ...drains, cluster })),
 ): number {
   if (cluster.nodes.length < 2) return 0;
-  const names = cluster.replicas.keys().filter((name) => !isAmong(name, drains.exempt));
-  const workloads = takeBaseline(cluster, names).map((record): Workload => ({
+  const workloads = records.map((record): Workload => ({
     record,
     pods: (cluster.replicas.get(record.name) ?? []).filter(({ node, isReady }) =>
       isReady && drains.nodes.has(node)
