@@ -9,10 +9,15 @@
  * @module
  */
 
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { bundle, toScript } from "./bundle.ts";
+import { withTempDir } from "./release/tool.ts";
+import { ROOT } from "./tree.ts";
 
 const MAIN = fileURLToPath(new URL("../cli/ctl/main.ts", import.meta.url));
+const GENERATED = new URL("../proto/gen/", import.meta.url).href;
+const LAZY_DESCRIPTORS = new URL("../cli/ctl/lazy_descriptors.ts", import.meta.url).href;
 
 /**
  * Turns a CommonJS bundle into a module whose `node:` modules load when a property is first used.
@@ -42,8 +47,28 @@ ${commonJs}
 `;
 }
 
-/** Returns the script that an executable runs for `ctl`. */
-export async function bundleCtl(): Promise<string> {
-  const [commonJs = ""] = await bundle([MAIN], ["--format=cjs"]);
-  return toScript(withLazyBuiltins(commonJs));
+/** The project's imports, with lazy descriptors. A file of its own must list the subpaths too. */
+function importMap(): string {
+  const { imports } = JSON.parse(Deno.readTextFileSync(join(ROOT, "deno.json")));
+  const subpaths = Object.entries<string>(imports)
+    .map(([name, target]) => [`${name}/`, `${target.replace("npm:", "npm:/")}/`]);
+  return JSON.stringify({
+    imports: { ...imports, ...Object.fromEntries(subpaths) },
+    scopes: { [GENERATED]: { "@bufbuild/protobuf/codegenv2": LAZY_DESCRIPTORS } },
+  });
+}
+
+/** Bundles a module as CommonJS, with the descriptors that `ctl` has. */
+export function bundleLazily(module: string): Promise<string> {
+  return withTempDir(async (folder) => {
+    const map = join(folder, "imports.json");
+    await Deno.writeTextFile(map, importMap());
+    const [commonJs = ""] = await bundle([module], ["--format=cjs", `--import-map=${map}`]);
+    return commonJs;
+  });
+}
+
+/** Returns the script that an executable runs for `ctl`, or for another short command. */
+export async function bundleCtl(main = MAIN): Promise<string> {
+  return toScript(withLazyBuiltins(await bundleLazily(main)));
 }
