@@ -10,8 +10,8 @@ export const LINK_NAMES = ["batutactl", "keeper", "soul", "soulctl", "soul-lint"
 /** The subcommands that have a bundle of their own. */
 const SUBCOMMAND_ROLES = ["ctl", "serve", "soul", "keeper"] as const;
 
-/** The name of a bundle that the main thread runs. `agent` is `soul apply`. */
-export type Role = typeof SUBCOMMAND_ROLES[number] | "agent" | typeof WHOLE_PROGRAM;
+/** The name of a bundle that the main thread runs. `agent` is `soul apply`, and `overview` is `--help`. */
+export type Role = typeof SUBCOMMAND_ROLES[number] | "agent" | "overview" | typeof WHOLE_PROGRAM;
 
 /** The subcommand that one of {@linkcode LINK_NAMES} stands for. */
 export function subcommandOfLink(name: string): string {
@@ -28,5 +28,6 @@ export function roleOf(argv0: string, typed: readonly string[]): Role {
   const args = withImpliedSubcommand(argv0, typed);
   // The program starts its own file with these two words, also if that has the name of a link.
   if ([typed, args].some((words) => words.join("\0") === "soul\0apply")) return "agent";
+  if (args.length <= 1 && ["--help", "-h", "help"].includes(args[0] ?? "help")) return "overview";
   return SUBCOMMAND_ROLES.find((role) => role === args[0]) ?? WHOLE_PROGRAM;
 }

@@ -5,7 +5,11 @@ import { roleOf } from "./roles.ts";
 
 Deno.test("the command line selects the role, whatever the file is called", () => {
   const expected = {
-    "batuta": "program",
+    "batuta": "overview",
+    "batuta --help": "overview",
+    "batuta help lab": "program",
+    "batutactl --help": "ctl",
+    "soulctl": "program",
     "batuta lab": "program",
     "batuta serve --config x": "serve",
     "./batuta-1.0.0-linux-arm64 ctl apply -f x": "ctl",

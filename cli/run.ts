@@ -17,6 +17,7 @@ import {
   renameTalosContext,
 } from "./leading_options.ts";
 import { sanitizeConsole, writeOutput } from "./output_write.ts";
+import { OVERVIEW } from "./overview.ts";
 import { keepPermissions, permissionsOf, revokeSystemInfo } from "./permissions.ts";
 import { findPlatformRefusal, HOST } from "./platform.ts";
 import { refuseRepeatedTargets } from "./repeated_option.ts";
@@ -48,19 +49,7 @@ export async function runSubcommand(
   keepPermissions(permissionsOf(args));
   if (args[0] !== "soul") revokeSystemInfo();
   const name = args[0] ?? "";
-  const load = Object.hasOwn(subcommands, name) ? subcommands[name] : undefined;
-  const program = new Command("batuta")
-    .description("Manages Kubernetes clusters on Talos Linux, and ordinary Linux hosts");
-  // Load only the requested subcommand. Without one, load all of them, because the help lists them.
-  const commands = load === undefined
-    ? await Promise.all(Object.values(subcommands).map((each) => each()))
-    : [await load(args[1])];
-  if (load === undefined) {
-    program.option("--version", "print the version").commandsGroup("This program:").helpCommand(
-      true,
-    );
-  }
-  for (const command of commands) program.addCommand(command);
+  const program = await declareProgram(subcommands, args);
   inheritExit(program);
   refuseRepeatedTargets(program);
   try {
@@ -71,6 +60,37 @@ export async function runSubcommand(
       if (name !== "ctl") suggestCtl(await subcommands.ctl?.(name), commandWords(args));
     }
   }
+}
+
+/** Declares `batuta` for a command line. Only the subcommands that it names are loaded. */
+export async function declareProgram(
+  subcommands: Subcommands,
+  args: readonly string[],
+): Promise<Command> {
+  const program = new Command("batuta")
+    .description("Manages Kubernetes clusters on Talos Linux, and ordinary Linux hosts");
+  const [first = "", next] = args;
+  const load = Object.hasOwn(subcommands, first) ? subcommands[first] : undefined;
+  if (load !== undefined) return program.addCommand(await load(next));
+  program.option("--version", "print the version").commandsGroup("This program:").helpCommand(true);
+  for (const [heading, lines] of Object.entries(OVERVIEW)) {
+    for (const [name, [usage, description]] of Object.entries<readonly [string, string]>(lines)) {
+      const named = args.includes(name) ? await subcommands[name]?.() : undefined;
+      const command = named ?? listedCommand(name, usage).description(description);
+      program.addCommand(command.helpGroup(`${heading}:`));
+    }
+  }
+  return program;
+}
+
+/** A command that only appears in the help. */
+function listedCommand(name: string, usage: string): Command {
+  const command = new Command(name);
+  for (const word of usage.split(" ").filter(Boolean)) {
+    if (word === "[options]") command.option("--any");
+    else command.argument(word);
+  }
+  return command;
 }
 
 /** Names the command of `ctl` that the words select, if there is one. */

@@ -63,7 +63,7 @@ function isBatuta(main: string): boolean {
   return resolve(ROOT, main) === join(ROOT, "main.ts");
 }
 
-/** The entry module of each role (`cli/roles.ts`) and worker that has a bundle, except `ctl`. */
+/** The entry module of each role (`cli/roles.ts`) and worker that has a bundle, except `ctl` and `overview`. */
 const ENTRIES = {
   serve: new URL("../cli/serve_main.ts", import.meta.url),
   soul: new URL("../cli/soul/main.ts", import.meta.url),
@@ -74,6 +74,8 @@ const ENTRIES = {
   programs: new URL("../soulstack/keeper/programs/worker.ts", import.meta.url),
 };
 
+const OVERVIEW = fileURLToPath(new URL("../cli/overview_main.ts", import.meta.url));
+
 /** Bundles a program with its roles and workers, and builds the web UI. */
 export async function bundleProgram(main: string): Promise<Bundled> {
   const whole = { [WHOLE_PROGRAM]: resolve(ROOT, main) };
@@ -82,7 +84,7 @@ export async function bundleProgram(main: string): Promise<Bundled> {
   const { launcher, bundles } = await bundleWithLauncher(
     { ...whole, agent: AGENT_MAIN, ...Object.fromEntries(entries) },
   );
-  const scripts = { ...bundles, ctl: await bundleCtl() };
+  const scripts = { ...bundles, ctl: await bundleCtl(), overview: await bundleCtl(OVERVIEW) };
   Object.values(scripts).forEach(requireAscii);
   const ui = JSON.stringify(compress(await buildUi()));
   return { launcher, bundles: { ...scripts, [UI_BUNDLE]: ui } };
@@ -139,7 +141,9 @@ export async function writeClient(
 ): Promise<void> {
   const { out, way, report = () => {} } = options;
   if (way === "pack") return report(`${out}: left out, because the packer is for Linux`);
-  const kept = Object.entries(bundles).filter(([name]) => [WHOLE_PROGRAM, "ctl"].includes(name));
+  const kept = Object.entries(bundles).filter(([name]) =>
+    [WHOLE_PROGRAM, "ctl", "overview"].includes(name)
+  );
   const client = { launcher, bundles: Object.fromEntries(kept) };
   const { ok, output } = await runCompiler(client, options, target);
   if (!ok && way === "compile") throw new Error(`Cannot compile for ${target}:\n${output}`);

@@ -8,14 +8,14 @@ import { EVERYDAY_TASKS } from "./everyday.ts";
 const namesOf = (only?: string): string[] => ctlCommand(only).commands.map((each) => each.name());
 
 Deno.test("each subcommand of ctl can be declared without most others", () => {
-  for (const name of namesOf().filter((name) => name !== "complete")) {
+  for (const name of namesOf()) {
     const names = namesOf(name);
     ok(names.includes(name) && names.length < 10, `"${name}" declares ${names}`);
   }
 });
 
-Deno.test("help, completion and unknown words get all subcommands of ctl", () => {
-  for (const word of ["help", "--help", "complete", "clustr", "constructor"]) {
+Deno.test("help and unknown words get all subcommands of ctl", () => {
+  for (const word of ["help", "--help", "clustr", "constructor"]) {
     deepStrictEqual(namesOf(word), namesOf());
   }
 });
