@@ -9,7 +9,7 @@
 import { join } from "node:path";
 import { ROOT } from "./tree.ts";
 
-/** One measurement, with that of a baseline (`peer`) if one was measured in the same run. */
+/** One measurement, with that of a peer if one was measured in the same run. */
 export interface Figure {
   readonly name: string;
   readonly value: number;
@@ -38,7 +38,7 @@ interface Run {
 export const RESULTS_FILE = join(ROOT, "tests/bench/results.json");
 
 /** The headings of the cells that {@linkcode cellsOf} returns. */
-export const COLUMNS = ["Measurement", "Batuta", "Baseline", "Ratio"];
+export const COLUMNS = ["Measurement", "Batuta", "Peer", "Ratio"];
 
 /** Reads a line of a benchmark's output; `undefined` when it is no figure. */
 export function parseFigure(line: string): Figure | undefined {
@@ -82,7 +82,10 @@ export function readResults(): Results {
   return JSON.parse(Deno.readTextFileSync(RESULTS_FILE));
 }
 
-/** Replaces the runs of the benchmarks that produced figures, and keeps all other runs. */
+/**
+ * Replaces the runs of the benchmarks that produced figures, and keeps all other runs. A comparison
+ * with the baseline, which is any earlier executable, is not stored.
+ */
 export function mergeResults(
   results: Results,
   figures: readonly PartFigure[],
@@ -92,7 +95,10 @@ export function mergeResults(
   for (const [part, measured] of Map.groupBy(figures, ({ part }) => part)) {
     merged.set(part, {
       machine,
-      figures: measured.map(({ part: _part, ...figure }) => figure),
+      figures: measured.map(({ part: _part, ...figure }) => {
+        const { name, value, unit, peer } = figure;
+        return peer === "baseline" ? { name, value, unit } : figure;
+      }),
     });
   }
   return Object.fromEntries([...merged].toSorted(([a], [b]) => a < b ? -1 : 1));

@@ -27,7 +27,7 @@ Deno.test("formatValue() writes three digits", () => {
 
 const GET = { name: "Get", value: 30, unit: "/s", peer: "others", peerValue: 10 };
 
-Deno.test("cellsOf() shows the baseline and the ratio", () => {
+Deno.test("cellsOf() shows the peer and the ratio", () => {
   deepStrictEqual(cellsOf(GET), ["Get", "30/s", "10/s, others", "3.0"]);
   deepStrictEqual(cellsOf({ name: "join", value: 1, unit: "s" }), ["join", "1 s", "", ""]);
 });
@@ -38,4 +38,9 @@ Deno.test("mergeResults() replaces a measured run with its machine and note, and
     lab: old,
     state: { machine: "1 core", figures: [GET] },
   });
+});
+
+Deno.test("mergeResults() stores a figure without its baseline", () => {
+  const { state } = mergeResults({}, [{ part: "state", ...GET, peer: "baseline" }], "1 core");
+  deepStrictEqual(state?.figures, [{ name: "Get", value: 30, unit: "/s" }]);
 });

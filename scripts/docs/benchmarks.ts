@@ -12,7 +12,7 @@ export function renderBenchmarks(): string {
   return page("Benchmark results", "tests/bench/results.json", [
     "[Performance](../operate/performance.md) has the headline figures, and\n" +
     "[Benchmark methods](../internals/benchmarks.md) explains each benchmark. The ratio is Batuta's\n" +
-    "figure divided by the baseline: higher is better for rates, and lower is better for time, CPU\n" +
+    "figure divided by the peer's: higher is better for rates, and lower is better for time, CPU\n" +
     "and memory. Compare figures only within one benchmark.",
     `\`deno task bench NAME\` runs the benchmark of a heading. Unless it names other hardware, it ran on ${usual}.`,
     ...results.flatMap(([name, { machine, note, figures }]) => [
