@@ -2,7 +2,8 @@
 
 import { deepStrictEqual, ok } from "node:assert/strict";
 import process from "node:process";
-import { withLazyBuiltins } from "./bundle_ctl.ts";
+import type * as SignIn from "../proto/gen/batuta/sign_in_pb.ts";
+import { bundleLazily, withLazyBuiltins } from "./bundle_ctl.ts";
 import { type Edge, type EdgeKind, readEdges } from "./module_graph.ts";
 import { ROOT } from "./tree.ts";
 
@@ -26,14 +27,17 @@ Deno.test("the start of ctl imports no heavy modules", async (t) => {
   const findHeavy = (heavy: RegExp, ...roots: string[]): string[] =>
     loadedBy(edges, ["value"], MAIN, DECLARATIONS, ...roots).filter((each) => heavy.test(each));
 
-  await t.step("help and a cached token need no client", () => {
+  await t.step("help, completing a command and a cached token need no client", () => {
     const heavy =
       /^(?:lib\/(?:rpc|cosi)|proto|access|resources\/templates|talos)\/|^npm:(?!.*commander)/;
     // The options of cluster settings need this small parser, and its reader of quantities.
-    deepStrictEqual(findHeavy(heavy, "cli/ctl/kubeconfig/token_cache.ts"), [
-      "lib/cosi/state/label_selector.ts",
-      "lib/cosi/state/label_query.ts",
-    ]);
+    deepStrictEqual(
+      findHeavy(heavy, "cli/ctl/kubeconfig/token_cache.ts", "cli/ctl/completion.ts"),
+      [
+        "lib/cosi/state/label_selector.ts",
+        "lib/cosi/state/label_query.ts",
+      ],
+    );
   });
 
   await t.step("listing needs no catalogue, templates or further packages", () => {
@@ -41,6 +45,10 @@ Deno.test("the start of ctl imports no heavy modules", async (t) => {
       /^(?:resources\/templates|talos)\/|^resources\/catalogue|^npm:(?!.*(?:commander|protobuf|ipaddr))/;
     const lists = ["cluster/list.ts", "machine/list.ts", "resource/get.ts"];
     deepStrictEqual(findHeavy(heavy, ...lists.map((each) => `cli/ctl/${each}`)), []);
+  });
+
+  await t.step("the signer of a login needs no OpenPGP", () => {
+    deepStrictEqual(findHeavy(/openpgp/, "cli/ctl/connect.ts", "access/signature/signer.ts"), []);
   });
 
   await t.step("no module uses import.meta, which is empty in the bundle", () => {
@@ -52,6 +60,25 @@ Deno.test("the start of ctl imports no heavy modules", async (t) => {
       Deno.readTextFileSync(`${ROOT}/${file}`).includes("import.meta");
     deepStrictEqual(sources.filter(usesMeta), []);
   });
+});
+
+Deno.test("the bundle of the help has no subcommand", async () => {
+  const main = "cli/overview_main.ts";
+  const loaded = loadedBy(await readEdges([main], ROOT), ["value", "dynamic"], main);
+  ok(loaded.includes("cli/overview.ts"));
+  deepStrictEqual(
+    loaded.filter((each) => !/^(?:cli|lib\/base)\/\w+\.[jt]s$|^node:|commander/.test(each)),
+    [],
+  );
+});
+
+Deno.test("a bundled descriptor is decoded on its first use", async () => {
+  const module: { exports?: typeof SignIn } = {};
+  new Function("module", await bundleLazily(`${ROOT}/proto/gen/batuta/sign_in_pb.ts`))(module);
+  const isDecoded = (): boolean => "contents" in Object(module.exports?.file_batuta_sign_in);
+  ok(!isDecoded());
+  deepStrictEqual(module.exports?.AwaitKeyRequestSchema.fields[0]?.jsonName, "publicKeyId");
+  ok(isDecoded());
 });
 
 Deno.test("a lazy module loads when it is used, also as a namespace and through createRequire", async () => {

@@ -12,14 +12,9 @@
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { shellWord } from "../../lib/base/shell.ts";
 import type { State } from "../../lib/cosi/state/state.ts";
-import { type ConnectOptions, withState } from "./connect.ts";
+import type { ConnectOptions } from "./connect.ts";
+import type * as Candidates from "./server_candidates.ts";
 import { readContexts } from "./login/contexts.ts";
-import { listDefinitions } from "./resource/type_names.ts";
-import { shortNameOf } from "../../resources/text/type_names.ts";
-import { NameService } from "../../proto/gen/batuta/names_pb.ts";
-import { channelOf } from "../../lib/cosi/remote/client.ts";
-import { createClient } from "../../lib/rpc/client.ts";
-import { codeOf } from "../../lib/base/errors.ts";
 import { usageError } from "../usage.ts";
 
 const SCRIPTS: Readonly<Record<string, string>> = {
@@ -73,38 +68,30 @@ const TYPED: ReadonlyMap<string, boolean> = new Map([
   ["history", true],
 ]);
 
-async function completeType(state: State): Promise<readonly string[]> {
-  const definitions = await listDefinitions(state);
-  return definitions.map(shortNameOf);
+type Source = (read: typeof Candidates, state: State) => Promise<readonly string[]>;
+
+/** Most words are commands or options, which need no client. */
+async function askServer(options: ConnectOptions, source: Source): Promise<readonly string[]> {
+  const { withState } = await import("./connect.ts");
+  const read = await import("./server_candidates.ts");
+  return await withState(options, (state) => source(read, state));
 }
 
-async function completeId(state: State, word: string): Promise<readonly string[]> {
-  const kind = await createClient(NameService, channelOf(state)).findResources({ type: word })
-    .catch((error) => {
-      if (codeOf(error) !== "invalidArgument") throw error;
-    });
-  if (kind === undefined) return [];
-  const { type, namespace } = kind;
-  // Bash expands each candidate, so an ID such as `$(…)` would run as a command.
-  return (await state.list({ namespace, type })).map(({ metadata }) => metadata.id)
-    .filter((id) => shellWord(id) === id);
+function idsOf(type: string): Source {
+  return ({ completeId }, state) => completeId(state, type);
 }
 
-async function completeMachine(state: State): Promise<readonly string[]> {
-  const { machines } = await createClient(NameService, channelOf(state)).listHostNames({});
-  // The shell expands each candidate, and a machine chooses its own hostname.
-  return machines.map(({ id, hostName }) => hostName.match(/^\w[\w.-]*$/)?.[0] ?? id);
-}
+const MACHINES: Source = ({ completeMachine }, state) => completeMachine(state);
 
 /** The source of candidates for each name of an argument or of an option's value. */
-const SOURCES = new Map<string, (state: State) => Promise<readonly string[]>>([
-  ["machine", completeMachine],
-  ["machines", completeMachine],
-  ["cluster", (state) => completeId(state, "clusters")],
-  ["class", (state) => completeId(state, "machineclasses")],
-  ["talos", (state) => completeId(state, "talosversions")],
-  ["kubernetes", (state) => completeId(state, "kubernetesversions")],
-  ["patch", (state) => completeId(state, "configpatches")],
+const SOURCES = new Map<string, Source>([
+  ["machine", MACHINES],
+  ["machines", MACHINES],
+  ["cluster", idsOf("clusters")],
+  ["class", idsOf("machineclasses")],
+  ["talos", idsOf("talosversions")],
+  ["kubernetes", idsOf("kubernetesversions")],
+  ["patch", idsOf("configpatches")],
 ]);
 
 /** The command that the words select, its arguments so far, and an option that lacks its value. */
@@ -146,7 +133,7 @@ async function findCandidates(
       return readContexts().contexts.map(({ name }) => name).filter((id) => shellWord(id) === id);
     }
     const source = SOURCES.get(name);
-    return source === undefined ? [] : withState(options, source);
+    return source === undefined ? [] : askServer(options, source);
   };
   if (option !== undefined) {
     const value = /<(\w+)>/.exec(option.flags)?.[1];
@@ -169,8 +156,10 @@ async function findCandidates(
   if (type === undefined && command.name() === "explain") {
     return [...await from("cluster"), ...await from("machine")];
   }
-  if (type === undefined) return await withState(options, completeType);
-  return hasIds ? await withState(options, (state) => completeId(state, type)) : [];
+  if (type === undefined) {
+    return await askServer(options, ({ completeType }, state) => completeType(state));
+  }
+  return hasIds ? await askServer(options, idsOf(type)) : [];
 }
 
 /** Prints the candidates for the last word after `ctl`, one per line. */
