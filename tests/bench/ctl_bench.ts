@@ -24,7 +24,7 @@ const DISTANCE_MS = 100;
 /** Round trips are counted so far away that the work of a busy host takes less than one. */
 const COUNTING_DISTANCE_MS = sized(1_000, 300);
 
-const ROUNDS = sized(15, 1);
+const ROUNDS = sized(9, 1);
 
 type Client = () => Promise<unknown>;
 
@@ -116,7 +116,7 @@ await using cleanup = new AsyncDisposableStack();
 const folder = await makeHome(cleanup);
 const [batuta, omnictl] = [`${folder}/batuta`, `${folder}/omnictl`];
 await Promise.all([writeExecutable(batuta), buildGo("omnictl", omnictl)]);
-const [machines = 1] = readSizes(sized(20, 2));
+const [machines = 1] = readSizes(sized(10, 2));
 for (const [name, value, unit, peerValue] of await measure(batuta, omnictl, machines)) {
   report(name, value, unit, peerValue === undefined ? undefined : { peer: "omnictl", peerValue });
 }
