@@ -31,6 +31,12 @@ const LONG_FILES: ReadonlyMap<string, string> = new Map<string, string>([]);
 /** Modules that declare a complete set of API names, including unused ones. */
 const VOCABULARIES: readonly string[] = ["resources/labels.ts"];
 
+/** The linter and the bundler import these modules themselves. */
+const LOADED_BY_TOOLS: readonly string[] = [
+  "scripts/lint_plugin.ts",
+  "cli/ctl/lazy_descriptors.ts",
+];
+
 /** Entry points of the executable, the client, the web UI and the Headlamp plug-in. */
 const ENTRIES = /^(?:main\.ts|client\/client\.d\.ts|ui\/\w+\/main\.tsx)$/;
 
@@ -189,10 +195,7 @@ export function findDeadExports(
     if (!isModule(file) || isGenerated(file) || isTestSupport(file)) continue;
     // Users import the examples and the client.
     if (/^(?:docs\/examples|client)\//.test(file)) continue;
-    // The linter loads its plugin itself.
-    if (file === "scripts/lint_plugin.ts" || VOCABULARIES.includes(file)) {
-      continue;
-    }
+    if (LOADED_BY_TOOLS.includes(file) || VOCABULARIES.includes(file)) continue;
     const declarations =
       /^export (?:declare )?(?:async )?(?:function\*?|const|class|interface|type) (\w+)/gm;
     for (const [, name] of text.matchAll(declarations)) {
