@@ -13,6 +13,11 @@ import { clustersIn } from "./summary.ts";
 
 const MAX_NAMES = 10;
 
+/** The number of the wave that an approval or the end of a soak time releases, from 1. */
+export function nextWaveOf({ waves }: StagedUpgradeSpec): number {
+  return waves.findIndex(({ finishedMs }) => finishedMs === 0) + 1;
+}
+
 /** One sentence for each group of clusters. `spec` is the status before the command. */
 export function listControlEffects(
   verb: "pause" | "resume" | "approve" | "endSoak" | "abort",

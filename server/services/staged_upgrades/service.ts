@@ -43,6 +43,7 @@ import {
   StagedUpgradeCommand,
   StagedUpgradeConfig,
 } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
+import { nextWaveOf } from "../../../resources/staged_upgrades/control_effects.ts";
 import {
   findSoakingWave,
   hasEnded,
@@ -84,11 +85,19 @@ type Request = StagedUpgradeServiceOptions & { readonly call: CallContext };
 const GENERATED_NAME = /^(?:upgrade|patch|site|revert)-(\d{1,15})$/;
 const KEPT_ENDED = 50;
 
+/** The arguments of a verb. */
+interface Command {
+  readonly name: string;
+  readonly cluster?: string;
+  readonly wave?: number;
+  readonly pause?: MaintenancePause;
+}
+
 /** Creates the service. Writes are serialized, because a staged upgrade holds only one command. */
 export function createStagedUpgradeService(options: StagedUpgradeServiceOptions): Service {
   const lock = createKeyedLock();
-  const command = (verb: Verb) => (given: { name: string; cluster?: string }, call: CallContext) =>
-    lock("", () => sendCommand({ ...options, call }, given.name, verb, given.cluster?.trim()));
+  const command = (verb: Verb) => (given: Command, call: CallContext) =>
+    lock("", () => sendCommand({ ...options, call }, verb, given));
   const list = ({ name }: { name: string }, call: CallContext) => ({
     upgrades: name === "" ? listReadable({ ...options, call }) : [get({ ...options, call }, name)],
   });
@@ -107,7 +116,7 @@ export function createStagedUpgradeService(options: StagedUpgradeServiceOptions)
       if (problem !== undefined) {
         throw new CodedError("invalidArgument", `Cannot pause the staged upgrade: ${problem}`);
       }
-      return lock("", () => sendCommand({ ...options, call }, name, Verb.PAUSE, "", pause));
+      return lock("", () => sendCommand({ ...options, call }, Verb.PAUSE, { name, pause }));
     },
     resume: command(Verb.RESUME),
     abort: command(Verb.ABORT),
@@ -247,7 +256,7 @@ async function endOriginal(
 ): Promise<void> {
   if (hasEnded(get(request, name).spec)) return;
   refuseLimitedBearer(permissionsOf(request).principal);
-  const { spec } = await sendCommand(request, name, Verb.ABORT);
+  const { spec } = await sendCommand(request, Verb.ABORT, { name });
   const { state } = request;
   const writes = writesByCluster(
     spec.settings?.change,
@@ -306,10 +315,9 @@ async function removeOldest(state: StateCore): Promise<void> {
 }
 
 function checkCommand(
-  name: string,
   spec: StagedUpgradeSpec,
   verb: Verb,
-  cluster: string,
+  { name, cluster, wave }: Required<Omit<Command, "pause">>,
   nowMs: number,
 ): void {
   const refusal = (text: string, code: ErrorCode = "failedPrecondition") =>
@@ -317,6 +325,10 @@ function checkCommand(
   if (hasEnded(spec)) throw refusal(`it is ${phaseWordOf(spec)}`);
   if (verb === Verb.RESUME && spec.observedPaused) {
     throw refusal('its spec has "paused: true"; remove that to resume it');
+  }
+  // Of two users who confirm the same wave, the slower one must not release the wave after it.
+  if (wave !== 0 && wave !== nextWaveOf(spec) && [Verb.APPROVE, Verb.END_SOAK].includes(verb)) {
+    throw refusal(`wave ${wave} is not the next one; its status is: ${spec.message}`);
   }
   if (verb === Verb.APPROVE && !spec.needsApproval) {
     throw refusal(`no wave waits for an approval; its status is: ${spec.message}`);
@@ -341,17 +353,12 @@ function requireControl(request: Request, { clusters }: StagedUpgradeSpec): void
   for (const each of planned) authorizer.require(principal, "Operator", each.name);
 }
 
-async function sendCommand(
-  request: Request,
-  given: string,
-  verb: Verb,
-  cluster = "",
-  pause?: MaintenancePause,
-) {
+async function sendCommand(request: Request, verb: Verb, given: Command) {
   const { state, authorizer, call } = request;
-  const [{ name, spec }, { principal, runAs }] = [get(request, given), permissionsOf(request)];
+  const [{ name, spec }, { principal, runAs }] = [get(request, given.name), permissionsOf(request)];
+  const [{ pause, wave = 0 }, cluster] = [given, given.cluster?.trim() ?? ""];
   requireControl(request, spec);
-  checkCommand(name, spec, verb, cluster, request.clock.nowMs());
+  checkCommand(spec, verb, { name, cluster, wave }, request.clock.nowMs());
   if (verb === Verb.RESUME) {
     refuseLimitedBearer(principal);
     await amend(state, name, { runAs });

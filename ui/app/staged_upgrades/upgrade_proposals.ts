@@ -14,7 +14,10 @@ import {
   type StagedUpgradeSpec,
   StagedUpgradeSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
-import { listControlEffects } from "../../../resources/staged_upgrades/control_effects.ts";
+import {
+  listControlEffects,
+  nextWaveOf,
+} from "../../../resources/staged_upgrades/control_effects.ts";
 import {
   clustersIn,
   describeOrder,
@@ -145,22 +148,12 @@ export function upgradeRevert({ name, spec }: Upgrade, onDone: (name: string) =>
   return upgradeStart({ name: "", settings, aborts: hasEnded(spec) ? undefined : name }, onDone);
 }
 
-/** Pauses, resumes, approves or aborts a staged upgrade. */
-export function upgradeControl(
-  verb: "Pause" | "Resume" | "Approve" | "Continue" | "Abort",
-  { name, spec }: Upgrade,
-): Proposal {
-  const method = ({
-    Pause: "pause",
-    Resume: "resume",
-    Approve: "approve",
-    Continue: "endSoak",
-    Abort: "abort",
-  } as const)[verb];
-  const run = async (api: Api) => void await api.client(StagedUpgradeService)[method]({ name });
+type Control = Parameters<typeof listControlEffects>[0];
+
+function listNotes(method: Control, spec: StagedUpgradeSpec): string[] {
   const failed = spec.phase === Phase.FAILED ? clustersIn(spec, State.FAILED) : [];
   const retried = formatList(failed.map((cluster) => cluster.name));
-  const notes = {
+  return {
     pause: ["No further machine is changed. Machines that are being changed finish."],
     resume: [
       "The remaining steps run with your permissions.",
@@ -170,18 +163,48 @@ export function upgradeControl(
     endSoak: ["The soak time ends now. An approval and the health checks are still needed."],
     abort: ["The staged upgrade cannot be resumed, and nothing is rolled back.", STEPS_FINISH],
   }[method];
-  return {
-    title: `${verb} staged upgrade ${name}`,
-    verb,
-    plan: () => ({
-      steps: [call(`${verb} ${name}`, run)],
+}
+
+/** Why the wave that the page showed can no longer be released. */
+function findWaveProblems(method: Control, wave: number, spec: StagedUpgradeSpec): string[] {
+  const approver = spec.waves[wave - 1]?.approvedBy;
+  if (method === "approve" && approver && (wave !== nextWaveOf(spec) || !spec.needsApproval)) {
+    return [`${approver} has already approved wave ${wave}.`];
+  }
+  return wave === 0 || wave === nextWaveOf(spec) ? [] : [`Wave ${wave} is no longer the next one.`];
+}
+
+/** Pauses, resumes, approves or aborts a staged upgrade. It releases only the wave that was shown. */
+export function upgradeControl(
+  verb: "Pause" | "Resume" | "Approve" | "Continue" | "Abort",
+  { name, spec: shown }: Upgrade,
+): Proposal {
+  const method = ({
+    Pause: "pause",
+    Resume: "resume",
+    Approve: "approve",
+    Continue: "endSoak",
+    Abort: "abort",
+  } as const)[verb];
+  const wave = method === "approve" || method === "endSoak" ? nextWaveOf(shown) : 0;
+  const run = async (api: Api) =>
+    void await api.client(StagedUpgradeService)[method]({ name, wave });
+  const plan = async (api: Api): Promise<Plan> => {
+    const { upgrades } = await api.client(StagedUpgradeService).list({ name });
+    const spec = upgrades[0]?.spec ?? shown;
+    const problems = findWaveProblems(method, wave, spec);
+    if (problems.length > 0) return { steps: [], problems };
+    const notes = listNotes(method, spec);
+    return {
+      steps: [call(wave ? `${verb} wave ${wave} of ${name}` : `${verb} ${name}`, run)],
       notes: [...notes, ...listControlEffects(method, spec)],
       basis: notes,
       command: method === "endSoak"
         ? ctl("rollout", "resume", `fleet/${name}`, "--now")
         : ctl("rollout", method === "abort" ? "skip" : method, `fleet/${name}`),
-    }),
+    };
   };
+  return { title: `${verb} staged upgrade ${name}`, verb, plan };
 }
 
 /** Leaves a cluster out of a staged upgrade. */
