@@ -13,10 +13,11 @@ import {
 import { listedNames } from "../../../lib/base/words.ts";
 import { ServerReason } from "../../../resources/reasons/server.ts";
 import type { Ref } from "../../../lib/cosi/resource.ts";
-import { type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
+import { MachineState, type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
+import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { Cause, Explanation } from "./explanation.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
@@ -154,7 +155,7 @@ function describeGroup(first: Cause, group: readonly Cause[], nowMs: number): Ob
     needsPerson: reason.severity === "actionRequired",
     isOutage: causes.some(isOutage),
     clusters: [...new Set(causes.flatMap(({ cluster }) => cluster || []))].sort(),
-    isFault: isFault(reason, nowMs - sinceMs),
+    isFault: isFault(reason, nowMs - sinceMs) || causes.some(awaitsLostMachine),
     causedBy: first.causedBy?.reason.code ?? "",
     ...first.incident && { incident: first.incident },
     machine: first.machine?.id ?? "",
@@ -162,6 +163,11 @@ function describeGroup(first: Cause, group: readonly Cause[], nowMs: number): Ob
     isMissing: first.path[0]?.isMissing === true,
     chain: first.path.map(({ text, ref }) => ({ text, ...ref && { ref } })),
   });
+}
+
+/** A removal that waits for a lost machine lasts as long as that machine is lost. */
+function awaitsLostMachine({ machine, reason: { code } }: Cause): boolean {
+  return code === RemovalReason.RemovalBlocked.code && machine?.state === MachineState.OFFLINE;
 }
 
 function isOutage({ machine, reason: { code } }: Cause): boolean {

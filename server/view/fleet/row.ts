@@ -87,8 +87,6 @@ export interface Row extends MachineCondition {
   readonly targetTalos?: string;
   readonly addresses: string;
   readonly serial: string;
-  /** Set while the machine's removal can be canceled. */
-  readonly canBeKept?: true;
   /** Why the machine is not free. Only {@linkcode findTableRow} sets it and the flag AVAILABLE. */
   readonly unavailable?: string;
 }
@@ -161,11 +159,14 @@ const readUpgrade = partOf(MachineUpgrade, {
 const readFirmware = partOf(TalosSystemInformation, { serialNumber: true });
 
 /** The machines whose rows a resource of {@linkcode ROW_SOURCES} may change. */
-export function machinesOf(state: StateView, { type, id, labels }: Metadata): string[] {
+export function machinesOf(state: StateView, { type, id, labels, phase }: Metadata): string[] {
   const labelled = (kind: ResourceType, label: string): string[] =>
     state.snapshot(kind, selectionOf({ [label]: id })).map(({ metadata }) => metadata.id);
   if (type === MachineRequest.type) return labelled(Link, LABEL_MACHINE_REQUEST);
-  if (type === MachineSet.type) return labelled(MachineStatus, LABEL_MACHINE_REQUEST_SET);
+  if (type === MachineSet.type) {
+    const members = phase === "tearingDown" ? labelled(MachineSetNode, LABEL_MACHINE_SET) : [];
+    return [...labelled(MachineStatus, LABEL_MACHINE_REQUEST_SET), ...members];
+  }
   if (type === ControllerWait.type) return [labels[LABEL_ITEM_ID] ?? ""];
   const isCached = type === TalosSystemInformation.type || type === TalosNodeStatus.type;
   return [isCached ? id.slice(0, id.indexOf("/")) : id];
@@ -209,13 +210,13 @@ function isInRollout(
     !member.spec.configUpToDate && !isSkipped;
 }
 
-/** The partial decoder reads no times, which only the failure of a connected machine needs. */
 /** The deletion of a machine set, or of its cluster, cannot be canceled. */
 function canBeKept(state: StateView, node: Metadata | undefined): boolean {
   const set = refOf(MachineSet, node?.labels[LABEL_MACHINE_SET] ?? "");
   return isRemovalCancelable(node) && state.peek(set)?.metadata.phase !== "tearingDown";
 }
 
+/** The partial decoder reads no times, which only the failure of a connected machine needs. */
 function withTimes(state: StateView, member: ReturnType<typeof readMember>, isConnected: boolean) {
   const isFailing = isConnected && member?.spec.ready === false;
   return isFailing ? peekResource(state, ClusterMachineStatus, member.metadata.id) : member;
@@ -274,7 +275,6 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
     isDiagnosed: marks.isDiagnosed === true,
     isDown: marks.isDown === true,
     reason: reasonText(state, message, { id, name, cluster: spec.cluster }),
-    ...canBeKept(state, here(node)?.metadata) && { canBeKept: true },
     metadata,
     id,
     name,
@@ -286,6 +286,7 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
       (annotations?.[ANNOTATION_REPLACE] === undefined ? 0 : MachineFlag.REPLACING) |
       (member?.spec.ready ? MachineFlag.READY : 0) | (activity?.flags ?? 0) |
       (mark ? MachineFlag.OUT_OF_SERVICE : 0) |
+      (canBeKept(state, here(node)?.metadata) ? MachineFlag.REMOVAL_CANCELABLE : 0) |
       (isInRollout(member, activity, isLocked || Boolean(mark)) ? MachineFlag.IN_ROLLOUT : 0),
     talos,
     ...targetTalos && targetTalos !== talos && { targetTalos },
@@ -297,6 +298,11 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
 /** Whether the machine's tunnel is up. */
 export function isConnected({ flags }: Row): boolean {
   return (flags & MachineFlag.CONNECTED) !== 0;
+}
+
+/** Whether the machine is to be removed, and that can still be canceled. */
+export function hasCancelableRemoval({ flags }: Pick<Row, "flags">): boolean {
+  return (flags & MachineFlag.REMOVAL_CANCELABLE) !== 0;
 }
 
 /** Finds a machine by UUID; `undefined` if it does not exist or the caller may not read it. */

@@ -13,15 +13,15 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";
-import { LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { LABEL_CONNECTED } from "../../../resources/labels.ts";
 import { findHold, isPause } from "../../../resources/maintenance/hold.ts";
 import { describeRollout, patchOfChange } from "../../../controllers/shared/recorded_rollouts.ts";
 import { commandOfVerb, type VerbRequest } from "../../../resources/rollout/verbs.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import type { ProgressFacts } from "./operation.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
-import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { hasCancelableRemoval } from "../fleet/row.ts";
 import { commandOfButton } from "../../../resources/machine/operation_buttons.ts";
 import { isUndoing } from "./configs.ts";
 import { type Remedy, RemedySchema } from "../../../proto/gen/batuta/view_pb.ts";
@@ -51,13 +51,10 @@ function cancelRemoval(id: string, name: string): Draft {
 }
 
 /** A removal can be canceled until its first irreversible step. A cluster's deletion cannot. */
-function listCancellations({ view, cluster }: ProgressFacts, operation: Operation): Draft[] {
+function listCancellations({ rows, cluster }: ProgressFacts, operation: Operation): Draft[] {
   if (operation.kind !== "leave" || cluster.metadata.phase !== "running") return [];
-  return operation.machines.filter(({ id }) => {
-    const node = view(MachineSetNode).get(id)?.metadata;
-    const set = view(MachineSet).get(node?.labels[LABEL_MACHINE_SET] ?? "");
-    return isRemovalCancelable(node) && set?.metadata.phase === "running";
-  }).map(({ id, name }) => cancelRemoval(id, name));
+  return operation.machines.filter(({ id }) => hasCancelableRemoval(rows.get(id) ?? { flags: 0 }))
+    .map(({ id, name }) => cancelRemoval(id, name));
 }
 
 /** The button that runs the command of a remedy, if the page has one. */

@@ -5,6 +5,8 @@
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { EtcdRecoveryStatus, isRecovering } from "../../../resources/backup/etcd_recovery.ts";
+import { isDetaching } from "../../../resources/cluster/adoption.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
@@ -37,7 +39,7 @@ import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
 import { isQuorum } from "../../../controllers/safety/etcd/quorum.ts";
 import { findQuorumLoss, hasQuorumWithout, isPoweredOff, listVoters } from "../fleet/quorum.ts";
-import { isConnected, type Row } from "../fleet/row.ts";
+import { hasCancelableRemoval, isConnected, type Row } from "../fleet/row.ts";
 import { replaceMachines } from "./membership.ts";
 import { MAX_COMMANDS, namesOf, type Situation } from "./situation.ts";
 import { adviseDiagnosed } from "./diagnosed.ts";
@@ -97,16 +99,29 @@ export function powerOn({ reader, machines }: Pick<Situation, "reader" | "machin
   return [manualRemedy(description, "powerOn", lossOfReturn(reader, away), away)];
 }
 
-/** A control plane that a restore has left out is wiped when it answers again. */
+/** A leaving machine, and a control plane that a restore has left out, are wiped when they answer. */
 function lossOfReturn(reader: Situation["reader"], machines: readonly Row[]): Loss {
-  const wiped = machines.filter(({ id, cluster }) => {
-    const recovery = peekResource(reader, EtcdRecoveryStatus, cluster);
-    return recovery?.spec.stale.includes(id) ||
-      isRecovering(recovery) && recovery?.spec.without.includes(id);
-  });
-  if (wiped.length === 0) return NO_LOSS;
-  const loses = `/var on ${namesOf(...wiped)}, which is wiped with the old etcd data`;
-  return { loss: "disk", loses };
+  const leaving = machines.filter((machine) => awaitsWipe(reader, machine));
+  const stale = machines.filter((machine) => !leaving.includes(machine)).filter(
+    ({ id, cluster }) => {
+      const recovery = peekResource(reader, EtcdRecoveryStatus, cluster);
+      return recovery?.spec.stale.includes(id) ||
+        isRecovering(recovery) && recovery?.spec.without.includes(id);
+    },
+  );
+  const unless = leaving.every(hasCancelableRemoval) ? ", unless you cancel that first" : "";
+  const loses = [
+    stale.length > 0 && `/var on ${namesOf(...stale)}, which is wiped with the old etcd data`,
+    leaving.length > 0 && `/var on ${namesOf(...leaving)}, which the removal then wipes${unless}`,
+  ].filter(Boolean).join("; ");
+  return loses === "" ? NO_LOSS : { loss: "disk", loses };
+}
+
+function awaitsWipe(reader: Situation["reader"], { id, cluster }: Row): boolean {
+  const owner = peekResource(reader, Cluster, cluster)?.metadata;
+  if (owner?.phase === "tearingDown") return !isDetaching(owner);
+  return peekResource(reader, MachineSetNode, id)?.metadata.phase === "tearingDown" ||
+    peekResource(reader, ClusterMachineStatus, id)?.spec.isRemoved === true;
 }
 
 /** The stored Nodes are current only while the Kubernetes API answers, and etcd takes writes. */

@@ -26,7 +26,7 @@ import {
   type Remedy,
 } from "../../../resources/reasons/remedy.ts";
 import { hasQuorumWithout } from "../fleet/quorum.ts";
-import { isConnected, type Row } from "../fleet/row.ts";
+import { hasCancelableRemoval, isConnected, type Row } from "../fleet/row.ts";
 import { readerOf } from "../preview/context.ts";
 import { MAX_COMMANDS, namesOf, type Situation } from "./situation.ts";
 import { findSkipNote } from "../../../resources/maintenance/skips.ts";
@@ -138,7 +138,10 @@ export async function releaseLeaving(situation: Situation): Promise<Remedy[]> {
 
 /** Keeps the machines whose removal has taken no irreversible step. */
 export function cancelRemovals({ machines }: Situation): Remedy[] {
-  return machines.filter((one) => one.canBeKept && isConnected(one)).slice(0, MAX_COMMANDS).map((
+  return machines.filter((one) => hasCancelableRemoval(one) && isConnected(one)).slice(
+    0,
+    MAX_COMMANDS,
+  ).map((
     machine,
   ) =>
     commandRemedy(
@@ -152,7 +155,7 @@ export function cancelRemovals({ machines }: Situation): Remedy[] {
 
 /** Keeps the machines that still wait for their successors. */
 export function cancelReplacements({ machines }: Situation): Remedy[] {
-  return machines.filter(({ flags, canBeKept }) => flags & MachineFlag.REPLACING && !canBeKept)
+  return machines.filter((one) => one.flags & MachineFlag.REPLACING && !hasCancelableRemoval(one))
     .filter(isConnected).slice(0, MAX_COMMANDS).map((machine) =>
       commandRemedy(
         `Cancel the replacement of ${namesOf(machine)}.`,

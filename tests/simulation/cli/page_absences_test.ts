@@ -43,12 +43,42 @@ Deno.test("a deletion is blocked by a machine that is off, on its card and in th
   match(machine.text, /must be reset and is not connected/);
   const row = (await readRows(fixture)).find(({ name }) => name === "worker-1");
   strictEqual(row && statusWordOf(row), "disconnected");
+  strictEqual(row?.isRemovalCancelable, false);
+  const { action, loses } = card.obstacle?.remedies[0] ?? {};
+  deepStrictEqual([action, loses], ["powerOn", "/var on worker-1, which the removal then wipes"]);
   const problems = listClusterProblems(await readProblems(fixture), CLUSTER);
   const { tone, word } = withProblem({ tone: "changing", word: "removing", text: "" }, problems);
   deepStrictEqual([tone, word], ["attention", "removal blocked"]);
   deepStrictEqual(card.actions.map(({ label }) => label), ["Release worker-1"]);
   await confirm(fixture, await previewButton(fixture, card, "Release worker-1"));
   await fixture.site.until("the cluster is gone", () => fixture.site.list(Cluster).length === 0);
+});
+
+Deno.test("the removal of a machine that is off is blocked at once, and its return has a loss", async () => {
+  await using fixture = await startFixture(SMALL);
+  const { site, world } = fixture;
+  const look = async () => {
+    const problems = await explainCluster(world.state, CLUSTER, world.nowMs);
+    const powerOn = problems.flatMap(({ remedies }) => remedies)
+      .filter(({ action }) => action === "powerOn");
+    return {
+      isBlocked: problems.some(({ code }) => code === "RemovalBlocked"),
+      loses: [...new Set(powerOn.map(({ loses }) => loses))],
+      kept: (await readRows(fixture)).flatMap((row) => row.isRemovalCancelable ? row.name : []),
+    };
+  };
+  fixture.powerOff("worker-1");
+  await fixture.wait(2);
+  deepStrictEqual(await look(), { isBlocked: false, loses: ["nothing"], kept: [] });
+
+  await fixture.remove("worker-1");
+  for (let turn = 0; turn < 100 && !(await look()).isBlocked; turn++) await site.step();
+  const loses = ["/var on worker-1, which the removal then wipes, unless you cancel that first"];
+  deepStrictEqual(await look(), { isBlocked: true, loses, kept: ["worker-1"] });
+  const { operations: [card] } = await readProgress(fixture);
+  strictEqual(card?.phase, "blocked");
+  deepStrictEqual(card.actions.map(({ label }) => label), ["Release worker-1", "Keep worker-1"]);
+  deepStrictEqual((await readProblems(fixture)).map(({ isFault }) => isFault), [true]);
 });
 
 Deno.test("a waiting wipe is canceled on its card, and by the undo of its change", async () => {

@@ -98,6 +98,7 @@ export interface MachineRow {
   readonly isReady: boolean;
   readonly isLocked: boolean;
   readonly isReplacing: boolean;
+  readonly isRemovalCancelable: boolean;
   readonly isAvailable: boolean;
   /** Empty while its node takes new pods and no drain is requested. */
   readonly cordon: "" | "cordoned" | "drain pending" | "draining" | "drained";
@@ -173,6 +174,7 @@ function readRows(batch: FleetBatch): MachineRow[] {
       isReady: (flags & MachineFlag.READY) !== 0 && (flags & MachineFlag.CONNECTED) !== 0,
       isLocked: (flags & MachineFlag.LOCKED) !== 0,
       isReplacing: (flags & MachineFlag.REPLACING) !== 0,
+      isRemovalCancelable: (flags & MachineFlag.REMOVAL_CANCELABLE) !== 0,
       isAvailable: (flags & MachineFlag.AVAILABLE) !== 0,
       cordon: cordonOf(flags),
       isRebootRequested: (flags & MachineFlag.REBOOT_REQUESTED) !== 0,

@@ -26,6 +26,7 @@ export function rowOf(name: string, more: Partial<MachineRow> = {}): MachineRow 
     isReady: true,
     isLocked: false,
     isReplacing: false,
+    isRemovalCancelable: false,
     isAvailable: false,
     cordon: "",
     isRebootRequested: false,

@@ -82,13 +82,7 @@ const MACHINE_ACTIONS: readonly ActionDefinition[] = [
   { label: "Replace", when: isMember },
   { label: "Cancel replacement", when: (row) => row.isReplacing },
   { label: "Remove from cluster", kind: "danger", when: isMember, keywords: "wipe reset delete" },
-  {
-    label: "Cancel removal",
-    // The stage of a disconnected machine does not tell whether it is leaving.
-    when: (row) =>
-      ["before destroy", "destroying"].includes(row.stage) || isMember(row) && !row.isConnected,
-    keywords: "keep undo",
-  },
+  { label: "Cancel removal", when: (row) => row.isRemovalCancelable, keywords: "keep undo" },
   { label: "Wipe disks", kind: "danger", when: isOutside },
   {
     label: "Release",
