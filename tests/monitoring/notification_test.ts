@@ -169,6 +169,7 @@ Deno.test("only Admins manage targets, whose credentials nobody can read", async
     [{ type: "irc" }, other.url, "", /type must be one of webhook, /],
     [{ type: "slack" }, "hidden/path", "", /starts with https:\/\/ or http:\/\/$/],
     [{ type: "slack", selector: "a==(" }, other.url, "", /selector/],
+    [{ type: "slack", selector: "env=prod*" }, other.url, "", /selector.* no wildcards/],
     [{ type: "slack", events: ["Lost"] }, other.url, "", /event must be one of/],
     [{ type: "slack", events: ["MachineJoined"] }, other.url, "", /below the severity warning/],
     [{ type: "slack", ca: "text" }, other.url, "", /PEM certificates/],

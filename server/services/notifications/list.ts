@@ -49,7 +49,10 @@ function listProblems(
   targets: readonly { readonly name: string; readonly outbox: Outbox }[],
   silences: readonly NotificationSilenceSpec[],
 ) {
-  const general = silences.filter(({ target }) => target === "");
+  const names = targets.length > 0 ? targets.map(({ name }) => name) : [""];
+  const ofTargets = names.map((name) =>
+    silences.filter(({ target }) => ["", name].includes(target))
+  );
   const reported = targets.map(({ name, outbox }) => ({ name, alerts: outbox.reported() }));
   const all = [...observation.findings.values()]
     .map((findings) =>
@@ -65,7 +68,7 @@ function listProblems(
     const startsMs = receivers[0]?.alerts.get(alert.key)?.startsMs ?? 0;
     return {
       alert: { ...alert, startsMs, subjects: alert.subjects.slice(0, MAX_SUBJECTS) },
-      isSilenced: findings.every((finding) => isSilenced(general, finding)),
+      isSilenced: findings.every((finding) => ofTargets.every((own) => isSilenced(own, finding))),
       targets: receivers.map(({ name }) => name),
     };
   });

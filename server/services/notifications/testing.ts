@@ -10,6 +10,7 @@ import { Outbox } from "../../../controllers/fleet/notifications/outbox.ts";
 import { silenceStatusController } from "../../../controllers/fleet/notifications/silence_status.ts";
 import { targetStatusController } from "../../../controllers/fleet/notifications/target_status.ts";
 import { type Runtime, startRuntime } from "../../../lib/cosi/engine/runtime.ts";
+import type { ItemWait } from "../../../lib/cosi/engine/waits.ts";
 import type { ResourceType } from "../../../lib/cosi/resource.ts";
 import { createState, type StateCore } from "../../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
@@ -17,6 +18,7 @@ import { untilIdle } from "../../../lib/cosi/testing_until.ts";
 import { type Content, peekResource, putResource } from "../../../lib/cosi/typed.ts";
 import {
   type NotificationMessageSpec,
+  type NotificationProblem,
   NotificationSettingsSchema,
 } from "../../../proto/gen/batuta/notification_pb.ts";
 import {
@@ -39,7 +41,8 @@ import {
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import { putCredential } from "../../changes/credentials.ts";
 import { shareFleet } from "../../view/fleet/table.ts";
-import { createScan } from "../../../controllers/fleet/alerts/scan.ts";
+import { createScan, type Scan } from "../../../controllers/fleet/alerts/scan.ts";
+import { listNotifications } from "./list.ts";
 import { titleOf } from "./text.ts";
 import { readOpenProblems } from "../../view/explain/open_problems.ts";
 
@@ -71,6 +74,7 @@ export class TestSite implements AsyncDisposable {
   #runtime: Runtime;
   #stop = new AbortController();
   #taken = 0;
+  #scan: Scan | undefined;
 
   constructor() {
     this.#runtime = this.#start(this.state);
@@ -79,19 +83,20 @@ export class TestSite implements AsyncDisposable {
   #start(state: StateCore): Runtime {
     const [{ clock }, { signal }] = [this, this.#stop = new AbortController()];
     const fleet = shareFleet({ state: this.state, clock, signal });
+    this.#scan = createScan({
+      state,
+      clock,
+      fleet: () => fleet({}),
+      problems: () => readOpenProblems({ state: this.state, fleet, clock }),
+      expiries: () => [...this.expiries],
+    });
     const controller = targetStatusController({
       clock,
       isResynced: () => this.isResynced,
       report: () => {},
       release: () => Promise.resolve(),
       outboxOf: (target) => new Outbox(state, target),
-      scan: createScan({
-        state,
-        clock,
-        fleet: () => fleet({}),
-        problems: () => readOpenProblems({ state: this.state, fleet, clock }),
-        expiries: () => [...this.expiries],
-      }),
+      scan: this.#scan,
       send: async ({ credentials }, message) => {
         await Promise.resolve();
         this.onAttempt(message);
@@ -122,6 +127,16 @@ export class TestSite implements AsyncDisposable {
     for (const pair of secrets) await putCredential(this.state, spec, ...pair);
     await this.put(NotificationTarget, name, spec);
     await this.pass(0);
+  }
+
+  /** The current problems, as the page and `notification list` show them. */
+  async listProblems(): Promise<NotificationProblem[]> {
+    return listNotifications(this.state, this.clock.nowMs(), await this.#scan?.(Infinity)).problems;
+  }
+
+  /** What the controllers wait for. */
+  get waits(): readonly ItemWait[] {
+    return this.#runtime.waits.list();
   }
 
   /** The status of the target "ops". */

@@ -3,6 +3,7 @@
 /** The card that lists silences, and the dialog that adds one. @module */
 
 import { useState } from "react";
+import { codeOf } from "../../../lib/base/errors.ts";
 import { parseDuration } from "../../../lib/lang/duration.ts";
 import {
   NotificationService,
@@ -71,6 +72,13 @@ export function Silences(
   );
 }
 
+/** A silence that has run out, or that another user has ended, needs no second end. */
+async function endSilence(api: Api, id: string): Promise<void> {
+  await api.client(NotificationService).endSilence({ id }).catch((error) => {
+    if (codeOf(error) !== "notFound") throw error;
+  });
+}
+
 function Silence({ silence }: { silence: NotificationSilenceSpec }) {
   const propose = usePropose();
   const { id, machine, comment, createdBy, endsMs } = silence;
@@ -86,7 +94,7 @@ function Silence({ silence }: { silence: NotificationSilenceSpec }) {
         steps: [
           call(
             `Stop silencing ${text}`,
-            async (api) => void await api.client(NotificationService).endSilence({ id }),
+            (api) => endSilence(api, id),
           ),
         ],
         notes: ["Problems that still last are reported."],
