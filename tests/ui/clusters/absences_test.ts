@@ -54,6 +54,9 @@ uiTest("the pages follow a second user, and a machine that is off", {
       "running",
     );
     await ctl("rollout", "resume", "one", "--yes");
+    await page.goto("/ui/changes");
+    await page.getByRole("row").filter({ hasText: "MachineSetNode" })
+      .getByText(leaving.view().hostname).first().waitFor();
   });
 
   await t.step("a deletion is blocked by a machine that is off", async () => {

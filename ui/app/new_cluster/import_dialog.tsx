@@ -8,7 +8,7 @@ import { decodeText } from "../../../lib/base/text_encoding.ts";
 import { faultsOf } from "../../../resources/templates/faults.ts";
 import { isTemplate } from "../../../resources/templates/parse.ts";
 import { Editor } from "../../core/editor/editor.tsx";
-import { Dialog } from "../../core/parts/dialog.tsx";
+import { DraftDialog } from "../../core/parts/draft_dialog.tsx";
 import { Form } from "../../core/parts/form.tsx";
 import { Failure } from "../../core/parts/load.tsx";
 import { Text } from "../../core/parts/text.tsx";
@@ -56,9 +56,12 @@ export function ImportDialog({ initial, minorOf, onImport, onClose }: ImportProp
       return faultsOf(failure).filter(({ file }) => file === "template");
     });
   };
-  const close = () => (text === initial || confirm("Discard your changes?")) && onClose();
   return (
-    <Dialog title={initial ? "Edit as template" : "Import a template"} onClose={close} wide>
+    <DraftDialog
+      title={initial ? "Edit as template" : "Import a template"}
+      isEdited={text !== initial}
+      onClose={onClose}
+    >
       <Form
         submit="Load into the form"
         disabled={text.trim() === "" && "Choose a file or paste a template"}
@@ -91,6 +94,6 @@ export function ImportDialog({ initial, minorOf, onImport, onClose }: ImportProp
         </p>
         {error !== undefined && <Failure what="import the template" error={error} />}
       </Form>
-    </Dialog>
+    </DraftDialog>
   );
 }

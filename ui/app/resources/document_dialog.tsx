@@ -14,7 +14,7 @@ import { findReadOnlyChanges, readDocuments } from "../../../resources/text/docu
 import { type Api, decode, type Undecoded } from "../../core/connection/api.ts";
 import { problemsOf } from "../../core/editor/assistance.ts";
 import { Editor } from "../../core/editor/editor.tsx";
-import { Dialog } from "../../core/parts/dialog.tsx";
+import { DraftDialog } from "../../core/parts/draft_dialog.tsx";
 import { Form } from "../../core/parts/form.tsx";
 import { usePropose } from "../../core/preview/propose.ts";
 import type { Plan } from "../../core/preview/proposal.ts";
@@ -100,14 +100,10 @@ export function DocumentDialog(props: Editing) {
   });
   const submit = (): void => propose({ title, plan, onDone: onClose });
   return (
-    <Dialog
-      wide
-      title={title}
-      onClose={() => (text === editing.start || confirm("Discard your changes?")) && onClose()}
-    >
+    <DraftDialog title={title} isEdited={text !== editing.start} onClose={onClose}>
       <Form needs="None" onSubmit={submit}>
         <Editor label="YAML" value={text} onChange={setText} onSubmit={submit} check={check} />
       </Form>
-    </Dialog>
+    </DraftDialog>
   );
 }
