@@ -2,8 +2,6 @@
 
 /** Starts the lab's server, machines and cluster, and prints their status. @module */
 
-import example from "../../docs/examples/cluster.yaml" with { type: "text" };
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fromBinary } from "@bufbuild/protobuf";
 import { systemClock } from "../../lib/base/clock.ts";
@@ -16,18 +14,11 @@ import type { RealKubernetes } from "../../lab/kubernetes/real/programs.ts";
 import type { DistributionId } from "../../lib/lang/distribution.ts";
 import { ConnectionParam } from "../../resources/link/join_config.ts";
 import type { UiSource } from "../../server/ui/files.ts";
-import { applyDraft } from "../ctl/resource/apply.ts";
 import { connectTo } from "../ctl/connect.ts";
 import { isPacked } from "../packed.ts";
 import { describeLogin, describeUi } from "../welcome.ts";
-import { readDocuments } from "../../resources/text/document.ts";
-import {
-  DEFAULT_API_BIND,
-  DEFAULT_TALOS,
-  KUBERNETES_VERSIONS,
-  type LabSetup,
-  prepareLab,
-} from "./config.ts";
+import { DEFAULT_API_BIND, DEFAULT_TALOS, type LabSetup, prepareLab } from "./config.ts";
+import { CLUSTER, createExample } from "./example.ts";
 import { chooseKubernetes } from "./kubernetes.ts";
 import { type ListNodes, untilNodeIsReady } from "./ready_nodes.ts";
 import { persistDisks, readSavedDisks } from "./saved_disks.ts";
@@ -39,13 +30,10 @@ import {
   isRunning,
   type LabStatus,
 } from "./status.ts";
-import { findResource, findResources } from "../../lib/cosi/typed.ts";
+import { findResources } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { describeStandalone, startLabStandalone } from "./standalone.ts";
 import { watchLab } from "./watch.ts";
-
-/** The name of the example cluster. */
-const CLUSTER = "lab";
 
 /** The shutdown timeout, in ms. After it, the process exits immediately. */
 const STOP_WITHIN_MS = 5_000;
@@ -233,24 +221,6 @@ async function startLab(
     listNodes: (signal) => server.listNodes(CLUSTER, signal),
     failed: server.failed,
   };
-}
-
-/** Creates the example cluster once in the life of a state. Returns whether it exists. */
-async function createExample(
-  state: State,
-  directory: string,
-  talos: string,
-  kubernetes: string = KUBERNETES_VERSIONS[0],
-): Promise<boolean> {
-  const marker = join(directory, "example-created");
-  const stored = await findResource(state, Cluster, CLUSTER);
-  if (stored === undefined && existsSync(marker)) return false;
-  const text = example.replace(DEFAULT_TALOS, talos).replace(KUBERNETES_VERSIONS[0], kubernetes);
-  for (const draft of stored ? [] : readDocuments(text, "docs/examples/cluster.yaml")) {
-    await applyDraft(state, draft);
-  }
-  await Deno.writeTextFile(marker, "");
-  return stored?.metadata.phase !== "tearingDown";
 }
 
 /** The Talos version in a kept state. Machines cannot join a cluster that is older than they are. */
