@@ -6,7 +6,6 @@ import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { ok } from "node:assert/strict";
 import type { ResourceType } from "../../../lib/cosi/resource.ts";
 import { StagedUpgradeSettingsSchema } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
-import { ACCESS_POLICY_ID, AccessPolicy } from "../../../resources/auth/access_policy.ts";
 import { EtcdBackup } from "../../../resources/backup/etcd_backups.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { InfraProvider } from "../../../resources/provider/infra_provider.ts";
@@ -28,8 +27,6 @@ import { secretWrite } from "../../../ui/app/configuration/secret_proposals.ts";
 import { upgradeControl, upgradeStart } from "../../../ui/app/staged_upgrades/upgrade_proposals.ts";
 import { planCalls } from "../../../ui/core/operations/call_plan.ts";
 import { call, put, removal } from "../../../ui/core/preview/steps.ts";
-import { putResource } from "../../../lib/cosi/typed.ts";
-import { Identity, User } from "../../../resources/auth/accounts.ts";
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { fieldsOf, requestOf } from "../../../ui/app/git_sources/source_fields.ts";
 import { planSource } from "../../../ui/app/git_sources/source_proposals.ts";
@@ -122,19 +119,6 @@ const providers: Stage = async (fixture) => {
     ["provider reject ceph", (api) => decisionPlan(api, [id], false), /manage.*ceph/],
     ["provider delete metal", deleting(InfraProvider, "metal"), /metal/],
   ];
-};
-
-/** The commands for users and service accounts have no dry run, but their resources have. */
-const accounts: Stage = async ({ site: { user }, world: { state } }) => {
-  await putResource(state, User, { id: "ann", spec: { role: "Reader" } });
-  await putResource(state, Identity, { id: "ann@example.org", spec: { userId: "ann" } });
-  const rules = [{ users: ["ann@example.org"], clusters: ["one"], role: "Operator" }];
-  await user.put(AccessPolicy, ACCESS_POLICY_ID, { spec: { rules } });
-  return [[
-    `delete accesspolicy ${ACCESS_POLICY_ID}`,
-    deleting(AccessPolicy, ACCESS_POLICY_ID),
-    /Revokes the role Operator, leaving Reader, on one: ann@example.org[^]*Delete AccessPolicy/,
-  ]];
 };
 
 const sources: Stage = ({ world }) => {
@@ -256,7 +240,6 @@ export const STAGES: readonly Stage[] = [
   stagedUpgrades,
   restores,
   providers,
-  accounts,
   sources,
   settings,
   holds,

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 // A preview of the web interface has every effect, risk and refusal that `ctl --dry-run` prints.
+// Accounts and policies need authentication, and are in tests/access/page_previews_test.ts.
 
-import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok } from "node:assert/strict";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { withHostNames } from "../../../resources/machine/host_names.ts";
-import { creation, isWrite, titleOf } from "../../../ui/core/preview/steps.ts";
+import { creation } from "../../../ui/core/preview/steps.ts";
 import { Disks } from "../world/disks.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { IN_CLUSTER } from "../world/user.ts";
-import { confirm, previewOf, readRows, sentencesOf } from "./page.ts";
-import { readableOf } from "../../../ui/core/preview/documents.ts";
-import { unacknowledgedOf } from "../../../resources/risk/risk.ts";
+import { confirm, previewOf, readRows } from "./page.ts";
+import { assertSamePreview } from "../../support/same_preview.ts";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { ctlCommand } from "../../../cli/ctl/command.ts";
 import { STAGES } from "./page_later_operations.ts";
@@ -62,32 +62,6 @@ async function prepare(fixture: Fixture): Promise<void> {
   await fixture.ctl("machine drain worker-3");
 }
 
-/** The effects, warnings, risks and refusals of a dry run, without its resources, diffs and tags. */
-function linesOf(output: string): string[] {
-  // The command sums a replacement up before the server's sentences.
-  const sections = output.replace(/.*Installs the replacement.*\n/, "").replace(
-    /\. Its cluster waits .*/g,
-    "",
-  ).replace(
-    /^(?:Resources|Machine configurations):\n(?: .*\n)*/gm,
-    "",
-  );
-  return [...sections.matchAll(/^(?: {2}|Warning: |Risk )(?:\[[^\]]+\] )?(\S.*)/gm)].map((
-    [, line = ""],
-  ) => line);
-}
-
-/** The flags of a command that override a check or accept a loss. */
-function consentsOf(command: string): string[] {
-  const flags = /--(?:allow-destructive|force|inherit-access|no-copy|now|restart|wipe|without)\b/g;
-  return [...new Set(command.match(flags))].sort();
-}
-
-/** Each word, so that the two may order and punctuate a sentence differently. */
-function wordsOf(text: string): Set<string> {
-  return new Set(text.toLowerCase().match(/[\w/]+(?:[.-]\w+)*/g));
-}
-
 Deno.test("the page previews what the CLI's dry run prints", async (t) => {
   await using fixture = await startFixture({ spares: 4 });
   await prepare(fixture);
@@ -111,25 +85,11 @@ Deno.test("the page previews what the CLI's dry run prints", async (t) => {
         withHostNames(text, (id) => rows.find((each) => each.id === id)?.name)
           .replace(/node-(\d)/g, (_, number) => fixture.world.machines[number - 1]?.hostname ?? "");
       const printed = named(output.replace(/"batuta ctl machine [^"]+"/g, ""));
-      const { steps, skipped = [] } = preview.plan;
-      const requested = steps.map((step) =>
-        titleOf(step) + (isWrite(step) ? ` ${readableOf(step.type, step.after)}` : "")
-      );
-      const said = sentencesOf(fixture, preview).map(named);
-      const both = `${printed}\nThe page says:\n${said.join("\n")}`;
-      match([...said, ...requested].join("\n"), expected, both);
-      const isStopped =
-        preview.problems.length + unacknowledgedOf(preview).length + skipped.length > 0;
-      strictEqual(isStopped, outcome === "failed", both);
-      const { command = "" } = preview.plan;
-      // The page that refuses a change has no command for it.
-      if (steps.length > 0) deepStrictEqual(consentsOf(command), consentsOf(line), command);
-      const shown = [...said, ...requested.map(named)].map(wordsOf);
-      const names = rows.map(({ name }) => name).filter((name) => wordsOf(printed).has(name));
-      const missing = [...names, ...linesOf(printed)].filter((one) =>
-        !shown.some((words) => wordsOf(one).isSubsetOf(words))
-      );
-      deepStrictEqual(missing, [], `The page lacks:\n${missing.join("\n")}\nof:\n${both}`);
+      const names = rows.map(({ name }) => name);
+      assertSamePreview(preview, { line, printed, hasFailed: outcome === "failed" }, expected, {
+        names,
+        named,
+      });
     });
   for (const comparison of OPERATIONS) await compare(comparison);
   for (const stage of STAGES) {

@@ -193,7 +193,10 @@ function openArchive(world: World): Archive {
   return {
     kind: "local",
     place: "memory",
-    verify: ({ uuid }) => Promise.resolve({ uuid, cluster: "", createdMs: world.nowMs, versions }),
+    verify({ uuid }, name) {
+      const { createdMs = world.nowMs } = list(uuid).find((each) => each.name === name) ?? {};
+      return Promise.resolve({ uuid, cluster: "", createdMs, versions });
+    },
     async *read({ uuid }, name) {
       yield Uint8Array.of(list(uuid).find((each) => each.name === name)?.content ?? 0);
     },

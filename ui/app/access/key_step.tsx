@@ -72,7 +72,8 @@ export function keyPlan(name: string, ttl: string, role?: string, inheritAccess 
     notes: [
       `The key is generated in this browser and is valid for ${
         LIFETIMES.find(({ value }) => value === ttl)?.label
-      }.${role ? "" : " Existing keys stay valid."}`,
+      }.`,
+      ...role ? [] : ["Existing keys stay valid."],
     ],
     command: role
       ? ctl(

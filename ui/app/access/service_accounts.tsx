@@ -8,7 +8,6 @@
 
 import { type ReactNode, useState } from "react";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
-import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { foldCase, kindOf, nameOf } from "../../../resources/auth/names.ts";
 import { PublicKey, ServiceAccountStatus } from "../../../resources/auth/accounts.ts";
 import type { Api } from "../../core/connection/api.ts";
@@ -21,11 +20,11 @@ import { type Column, Table } from "../../core/parts/table.tsx";
 import { Text, Time } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/propose.ts";
 import type { Plan } from "../../core/preview/proposal.ts";
-import { call, removal } from "../../core/preview/steps.ts";
-import { ctl } from "../../core/text/safe.ts";
+import { removal } from "../../core/preview/steps.ts";
 import { keyPlan, LIFETIMES } from "./key_step.tsx";
 import { InheritField, RoleDialog, RoleField } from "./roles.tsx";
-import { deletionNotes, withInheritedRules } from "./named_rules.ts";
+import { planServiceAccountRemoval } from "./account_plans.ts";
+import { withInheritedRules } from "./named_rules.ts";
 import { FormDialog } from "../../core/preview/form_dialog.tsx";
 
 type Account = Resource<typeof ServiceAccountStatus>;
@@ -89,19 +88,6 @@ export function ServiceAccounts({ of }: { of: Remote<readonly Account[]> }) {
         notes: ["Requests signed with this key are refused from now on."],
       };
     };
-    const remove = async (api: Api): Promise<Plan> => ({
-      steps: [
-        call(
-          `Remove the service account ${name}`,
-          async (api) => void await api.client(ManagementService).destroyServiceAccount({ name }),
-        ),
-      ],
-      notes: [
-        "The account's keys and tokens stop working, and its open streams are closed.",
-        ...await deletionNotes(api, name),
-      ],
-      command: ctl("serviceaccount", "delete", name),
-    });
     return [
       {
         label: "Add a key",
@@ -124,7 +110,12 @@ export function ServiceAccounts({ of }: { of: Remote<readonly Account[]> }) {
         label: "Remove",
         kind: "danger",
         needs: "Admin",
-        run: () => propose({ title: `Remove ${name}`, verb: "Remove", plan: remove }),
+        run: () =>
+          propose({
+            title: `Remove ${name}`,
+            verb: "Remove",
+            plan: (api) => planServiceAccountRemoval(api, name),
+          }),
       },
     ];
   };

@@ -21,7 +21,7 @@ import { formatList } from "../../core/text/format.ts";
 import { itemsOf } from "../../core/text/matching.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { LIFETIMES } from "./key_step.tsx";
-import { ROLE_DESCRIPTIONS } from "./roles.tsx";
+import { ROLE_DESCRIPTIONS } from "./account_plans.ts";
 import { FormDialog } from "../../core/preview/form_dialog.tsx";
 
 const ROLES = [

@@ -5,8 +5,7 @@
 import { useState } from "react";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { SignInService } from "../../../proto/gen/batuta/sign_in_pb.ts";
-import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
-import { IdentityStatus, PublicKey } from "../../../resources/auth/accounts.ts";
+import { type IdentityStatus, PublicKey } from "../../../resources/auth/accounts.ts";
 import { foldCase, isEmail } from "../../../resources/auth/names.ts";
 import type { Api } from "../../core/connection/api.ts";
 import type { Remote } from "../../core/connection/remote.ts";
@@ -23,9 +22,9 @@ import type { Plan } from "../../core/preview/proposal.ts";
 import { call, removal } from "../../core/preview/steps.ts";
 import { matching } from "../../core/text/matching.ts";
 import { ctl } from "../../core/text/safe.ts";
-import { InheritField, ROLE_DESCRIPTIONS, RoleDialog, RoleField } from "./roles.tsx";
+import { InheritField, RoleDialog, RoleField } from "./roles.tsx";
 import { signInProblems, useRecentSignIn } from "./sign_in_again.tsx";
-import { deletionNotes, withInheritedRules } from "./named_rules.ts";
+import { planUser, planUserRemoval } from "./account_plans.ts";
 
 type UserAccount = Resource<typeof IdentityStatus>;
 
@@ -55,22 +54,6 @@ async function revokeKeysPlan(api: Api, identity: string): Promise<Plan> {
     problems: keys.length === 0 ? [`${identity} has no key.`] : [],
     notes: ["The user has to sign in again from the CLI."],
     command: ctl("delete", "publickey", "-l", `identity=${identity}`),
-  };
-}
-
-async function removalPlan(api: Api, email: string): Promise<Plan> {
-  return {
-    steps: [
-      call(
-        `Remove the account of ${email}`,
-        async (api) => void await api.client(ManagementService).destroyUser({ email }),
-      ),
-    ],
-    notes: [
-      "The user's password, passkeys, keys, sessions and tokens stop working, and open streams are closed.",
-      ...await deletionNotes(api, email),
-    ],
-    command: ctl("user", "delete", email),
   };
 }
 
@@ -115,7 +98,11 @@ export function UsersTab({ of }: { of: Remote<readonly UserAccount[]> }) {
         needs: "Admin",
         disabled,
         run: () =>
-          propose({ title: `Remove ${id}`, verb: "Remove", plan: (api) => removalPlan(api, id) }),
+          propose({
+            title: `Remove ${id}`,
+            verb: "Remove",
+            plan: (api) => planUserRemoval(api, id),
+          }),
       },
     ];
   };
@@ -194,32 +181,20 @@ export function InviteDialog({ onClose }: { onClose(): void }) {
   const [inheritAccess, setInheritAccess] = useState(false);
   // Mail programs copy an address as "Name <address>".
   const email = foldCase((/<([^<>]*)>\s*$/.exec(typed)?.[1] ?? typed).trim());
-  const creation = async (api: Api): Promise<Plan> => ({
-    steps: [
-      call(
-        `Create the account of ${email} with the role ${role}`,
-        async (api) =>
-          void await api.client(ManagementService).createUser({ email, role, inheritAccess }),
-      ),
-      ...wantsLink ? [linkStep(email)] : [],
-    ],
-    problems: !isEmail(email)
-      ? [`"${typed}" is not a valid ASCII email address.`]
-      : await api.find(IdentityStatus, email)
-      ? [`${email} already has an account.`]
-      : wantsLink
-      ? await signInProblems()
-      : [],
-    notes: [
-      ROLE_DESCRIPTIONS[role] ?? "",
-      ...wantsLink ? [LINK_NOTE] : [],
-    ],
-    command:
-      ctl("user", "create", email, "--role", role, ...inheritAccess ? ["--inherit-access"] : []) +
-      (wantsLink ? `\n${ctl("user", "link", email)}` : ""),
-  });
-  const plan = async (api: Api): Promise<Plan> =>
-    withInheritedRules(api, await creation(api), email, inheritAccess);
+  const plan = async (api: Api): Promise<Plan> => {
+    if (!isEmail(email)) {
+      return { steps: [], problems: [`"${typed}" is not a valid ASCII email address.`] };
+    }
+    const account = await planUser(api, email, role, inheritAccess);
+    if (!wantsLink) return account;
+    const link = await linkPlan(email);
+    return {
+      steps: [...account.steps, ...link.steps],
+      problems: account.problems?.length ? account.problems : link.problems,
+      notes: [...account.notes ?? [], ...link.notes ?? []],
+      command: `${account.command}\n${link.command}`,
+    };
+  };
   const preview = (): void =>
     propose({ title: `Invite ${email}`, verb: "Invite", plan, onDone: onClose });
   return (

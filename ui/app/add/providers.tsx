@@ -117,6 +117,8 @@ function ProviderDialog({ onClose }: { onClose(): void }) {
     const key = keyPlan(PROVIDER_PREFIX + id, ttl);
     return {
       ...key,
+      // A new provider has no other keys.
+      notes: key.notes?.slice(0, 1),
       steps: [creation(InfraProvider, id, { spec: {} }), ...key.steps],
       command: ctl("provider", "create", id, "--ttl", ttl),
     };
