@@ -101,6 +101,7 @@ Deno.test("the page previews what the CLI does to accounts and policies", async 
   const api = createApi(async function* (path, request) {
     const call = channel.rawStream(path);
     await call.send(request);
+    call.end();
     using _ = { [Symbol.dispose]: () => call.cancel() };
     yield* call.messages;
   });

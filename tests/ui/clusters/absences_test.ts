@@ -41,6 +41,22 @@ uiTest("the pages follow a second user, and a machine that is off", {
     await assertAccessible(page);
   });
 
+  await t.step("a typed template is discarded only after a question", async () => {
+    await page.goto("/ui/new-cluster");
+    await button(page, "Import template").click();
+    const editor = page.getByRole("textbox", { name: "Template", exact: true });
+    await editor.fill("kind: Cluster");
+    await button(page, "Close").click();
+    await button(page, "Keep editing").waitFor();
+    await assertAccessible(page);
+    await page.keyboard.press("Enter");
+    await button(page, "Keep editing").waitFor({ state: "detached" });
+    deepStrictEqual(await editor.innerText(), "kind: Cluster");
+    await button(page, "Close").click();
+    await button(page, "Discard").click();
+    await editor.waitFor({ state: "detached" });
+  });
+
   await t.step("a wipe that waits for a pause is canceled on its card", async () => {
     await page.goto("/ui/clusters/one");
     await ctl("rollout", "pause", "one", "--for", "2h");

@@ -41,10 +41,6 @@ export const RESOURCE_STEPS: Steps = {
     await press(page, "Apply YAML");
     await writeYaml(page, patchWith("red").replace("data", "date"));
     await see(page, '"metadate" is neither metadata nor spec');
-    await press(page.getByRole("dialog"), "Close");
-    await assertAccessible(page);
-    await press(page, "Discard");
-    await press(page, "Apply YAML");
     await writeYaml(page, patchWith("red"));
     await press(page, "Preview");
     await confirmPreview(page);

@@ -112,8 +112,6 @@ async function exportAndImport(page: Page): Promise<string> {
   await assertAccessible(page);
   await choose("env.yaml", "machine: {env: {FROM: file}}\n");
   await page.getByText("Chosen: two.yaml, env.yaml").waitFor();
-  await page.keyboard.press("Escape");
-  await button(page, "Keep editing").click();
   await button(page, "Load into the form").click();
   await page.getByText("Workers: annotations.owner").waitFor();
   strictEqual(await page.getByLabel("Pod CIDRs").inputValue(), "10.128.0.0/16");
