@@ -45,7 +45,7 @@ Deno.test(
     const config = parse(site.talosconfig);
     const context = Object.assign(config.contexts[config.context], { ca: btoa(osCa.crt) });
     const old = site.file(stringify(config));
-    const { crt, key } = await issueTalosClientCertificate({ ...osCa, key: osCa.key }, {
+    const { crt, key } = await issueTalosClientCertificate({ crt: osCa.crt, key: osCa.key }, {
       roles: ["os:admin"],
       nowMs: Date.now() - 60_000,
     });
