@@ -77,6 +77,7 @@ uiTest("the pages follow a second user, and a machine that is off", {
 
   await t.step("a deletion is blocked by a machine that is off", async () => {
     const { hostname } = lost.view();
+    await page.goto("/ui/clusters/one");
     await lost.powerOff();
     await ui.until(
       "the server has lost the machine",
