@@ -22,10 +22,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/template.proto.
  */
 export const file_batuta_template: GenFile = /*@__PURE__*/
-  fileDesc(
-    "ChViYXR1dGEvdGVtcGxhdGUucHJvdG8SBmJhdHV0YSKNAQoZQ2x1c3RlclRlbXBsYXRlUmVjb3JkU3BlYxI4CgdlbnRyaWVzGAEgAygLMicuYmF0dXRhLkNsdXN0ZXJUZW1wbGF0ZVJlY29yZFNwZWMuRW50cnkaNgoFRW50cnkSDAoEdHlwZRgBIAEoCRIKCgJpZBgCIAEoCRITCgthbm5vdGF0aW9ucxgDIAMoCSLaAQoVRGVmZXJyZWRDaGFuZ2VTZXRTcGVjEjQKB2VudHJpZXMYASADKAsyIy5iYXR1dGEuRGVmZXJyZWRDaGFuZ2VTZXRTcGVjLkVudHJ5EiUKBnJ1bl9hcxgCIAEoCzIVLmJhdHV0YS5TdG9yZWRBY2NvdW50GmQKBUVudHJ5EiYKBmNoYW5nZRgBIAEoCzIWLmJhdHV0YS52aWV3LnYxLkNoYW5nZRIiCgVhZnRlchgCIAMoCzITLmJhdHV0YS52aWV3LnYxLlJlZhIPCgd2ZXJzaW9uGAMgASgEIi0KFk1hY2hpbmVSZXNlcnZhdGlvblNwZWMSEwoLbWFjaGluZV9zZXQYASABKAliBnByb3RvMw",
-    [file_batuta_account, file_batuta_preview, file_batuta_view],
-  );
+  fileDesc("ChViYXR1dGEvdGVtcGxhdGUucHJvdG8SBmJhdHV0YSKNAQoZQ2x1c3RlclRlbXBsYXRlUmVjb3JkU3BlYxI4CgdlbnRyaWVzGAEgAygLMicuYmF0dXRhLkNsdXN0ZXJUZW1wbGF0ZVJlY29yZFNwZWMuRW50cnkaNgoFRW50cnkSDAoEdHlwZRgBIAEoCRIKCgJpZBgCIAEoCRITCgthbm5vdGF0aW9ucxgDIAMoCSLaAQoVRGVmZXJyZWRDaGFuZ2VTZXRTcGVjEjQKB2VudHJpZXMYASADKAsyIy5iYXR1dGEuRGVmZXJyZWRDaGFuZ2VTZXRTcGVjLkVudHJ5EiUKBnJ1bl9hcxgCIAEoCzIVLmJhdHV0YS5TdG9yZWRBY2NvdW50GmQKBUVudHJ5EiYKBmNoYW5nZRgBIAEoCzIWLmJhdHV0YS52aWV3LnYxLkNoYW5nZRIiCgVhZnRlchgCIAMoCzITLmJhdHV0YS52aWV3LnYxLlJlZhIPCgd2ZXJzaW9uGAMgASgEIi0KFk1hY2hpbmVSZXNlcnZhdGlvblNwZWMSEwoLbWFjaGluZV9zZXQYASABKAliBnByb3RvMw", [file_batuta_account, file_batuta_preview, file_batuta_view]);
 
 /**
  * What the last sync of a cluster template set, as far as the resources do not show it themselves.
@@ -74,9 +71,7 @@ export type ClusterTemplateRecordSpec_Entry = Message<"batuta.ClusterTemplateRec
  * Describes the message batuta.ClusterTemplateRecordSpec.Entry.
  * Use `create(ClusterTemplateRecordSpec_EntrySchema)` to create a new message.
  */
-export const ClusterTemplateRecordSpec_EntrySchema: GenMessage<
-  ClusterTemplateRecordSpec_Entry
-> = /*@__PURE__*/
+export const ClusterTemplateRecordSpec_EntrySchema: GenMessage<ClusterTemplateRecordSpec_Entry> = /*@__PURE__*/
   messageDesc(file_batuta_template, 0, 0);
 
 /**
@@ -136,9 +131,7 @@ export type DeferredChangeSetSpec_Entry = Message<"batuta.DeferredChangeSetSpec.
  * Describes the message batuta.DeferredChangeSetSpec.Entry.
  * Use `create(DeferredChangeSetSpec_EntrySchema)` to create a new message.
  */
-export const DeferredChangeSetSpec_EntrySchema: GenMessage<
-  DeferredChangeSetSpec_Entry
-> = /*@__PURE__*/
+export const DeferredChangeSetSpec_EntrySchema: GenMessage<DeferredChangeSetSpec_Entry> = /*@__PURE__*/
   messageDesc(file_batuta_template, 1, 0);
 
 /**
@@ -159,3 +152,4 @@ export type MachineReservationSpec = Message<"batuta.MachineReservationSpec"> & 
  */
 export const MachineReservationSpecSchema: GenMessage<MachineReservationSpec> = /*@__PURE__*/
   messageDesc(file_batuta_template, 2);
+
