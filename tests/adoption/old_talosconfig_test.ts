@@ -41,7 +41,7 @@ Deno.test(
 
     // Both clients trust the new CA, and differ only in their own certificates.
     const { osCa } = readMachineConfig(site.configs()[0] ?? "").facts;
-    ok(osCa);
+    ok(osCa?.key);
     const config = parse(site.talosconfig);
     const context = Object.assign(config.contexts[config.context], { ca: btoa(osCa.crt) });
     const old = site.file(stringify(config));
