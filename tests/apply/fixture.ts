@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { asText, asTree, type Tree, valueAt } from "../../adapters/kubernetes/objects.ts";
+import { withoutRoleTaint } from "../../lab/kubernetes/node_specs.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { paceAt } from "../../lab/machine_core.ts";
 import {
@@ -147,7 +148,7 @@ function listLeftovers({ nodes, objects }: ClusterWorld): string[] {
     ...nodes.list().flatMap(({ spec, unschedulable, metadata, annotations }) =>
       [
         ...unschedulable ? ["cordon"] : [],
-        ...metadata.taints.map(({ key }) => key),
+        ...withoutRoleTaint(metadata.taints).map(({ key }) => key),
         ...Object.keys(asTree(annotations)),
       ].map((each) => `${spec.name}: ${each}`)
     ),
