@@ -153,7 +153,8 @@ function adaptOperation(operation: Operation): Operation {
         ...obstacle,
         reason: withoutServerAdvice(obstacle.reason),
         nextStep: adviceOf(obstacle.code),
-        ...incident && { incident: { ...incident, patches: [] } },
+        ...incident &&
+          { incident: { ...incident, error: withoutServerAdvice(incident.error), patches: [] } },
       },
     },
   };

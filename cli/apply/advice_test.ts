@@ -5,11 +5,13 @@ import { create } from "@bufbuild/protobuf";
 import { trialFailure } from "../../controllers/lifecycle/apply/trial_plan.ts";
 import { notInstalled } from "../../controllers/lifecycle/upgrade/upgrade_steps.ts";
 import { ConfigTrialSchema } from "../../proto/gen/batuta/controller_state_pb.ts";
+import { ClusterProgressSchema } from "../../proto/gen/batuta/progress_pb.ts";
 import { RiskVerdict } from "../../proto/gen/batuta/risk_pb.ts";
 import { RiskReason } from "../../resources/reasons/risk.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";
 import { describeRisk } from "../../resources/risk/risk.ts";
-import { adviceOf, withoutServerAdvice } from "./advice.ts";
+import { renderOperations } from "../ctl/rollout/render.ts";
+import { adaptProgress, adviceOf, withoutServerAdvice } from "./advice.ts";
 
 Deno.test("a message loses the clauses that need a server, and keeps its cause", () => {
   const risk = {
@@ -41,4 +43,20 @@ Deno.test("no advice needs a server", () => {
     assert.doesNotMatch(adviceOf(code), /batuta ctl|^$/, code);
   }
   assert.match(adviceOf(RiskReason.ChangeUntested.code), /--retry --accept-risk ChangeUntested/);
+});
+
+Deno.test("no line of a stopped operation names a command of the server", () => {
+  const text = trialFailure(create(ConfigTrialSchema, { lengthMs: 60_000 }));
+  const progress = create(ClusterProgressSchema, {
+    operations: [{
+      phase: "rolled-back",
+      headline: text,
+      obstacle: { reason: "it has failed", nextStep: text, incident: { error: text } },
+      machines: [{ name: "w1", text, checks: [{ message: text }] }],
+      actions: [{ label: "Undo", command: "batuta ctl rollout undo c" }],
+    }],
+  });
+  const shown = renderOperations(adaptProgress(progress), false).join("\n");
+  assert.match(shown, /Error: The machine was unreachable/);
+  assert.doesNotMatch(shown, /batuta ctl/);
 });
