@@ -24,7 +24,8 @@ const WORD = /(?:'[^']*'|\S)+/g;
 const PLACEHOLDER = /<[\w-]+>|\b[A-Z][A-Z_-]+\b/g;
 
 function textOf(node: Node): string {
-  if (node.type === "Literal") return String(node.value);
+  // A regular expression matches commands, and prints none.
+  if (node.type === "Literal") return "regex" in node && node.regex ? VALUE : String(node.value);
   if (node.type === "TemplateLiteral") return node.quasis.map(({ cooked }) => cooked).join(VALUE);
   return isConcatenation(node) ? textOf(node.left) + textOf(node.right) : VALUE;
 }
