@@ -3,6 +3,7 @@
 /** Signs API calls on the client side, and decodes service account keys. @module */
 
 import { Buffer } from "node:buffer";
+import { createPublicKey } from "node:crypto";
 import { type Clock, systemClock } from "../../lib/base/clock.ts";
 import { CodedError } from "../../lib/base/errors.ts";
 import { Metadata } from "../../lib/rpc/grpc/metadata.ts";
@@ -86,12 +87,16 @@ export async function generatePlainKey(): Promise<PlainKey & { readonly publicPe
   const id = plainKeyIdOf(new Uint8Array(await crypto.subtle.exportKey("raw", publicKey)));
   // A command that revokes the key would take such an ID for an option.
   if (id.startsWith("-")) return generatePlainKey();
-  const spki = new Uint8Array(await crypto.subtle.exportKey("spki", publicKey)).toBase64();
-  const lines = spki.replace(/.{1,64}/g, "$&\n");
+  const spki = Buffer.from(await crypto.subtle.exportKey("spki", publicKey));
   return {
     id,
     pkcs8: new Uint8Array(await crypto.subtle.exportKey("pkcs8", privateKey)).toBase64(),
-    publicPem: `-----BEGIN PUBLIC KEY-----\n${lines}-----END PUBLIC KEY-----\n`,
+    publicPem: String(
+      createPublicKey({ key: spki, format: "der", type: "spki" }).export({
+        format: "pem",
+        type: "spki",
+      }),
+    ),
   };
 }
 

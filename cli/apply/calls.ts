@@ -2,7 +2,7 @@
 
 /**
  * The only calls that a run can make. Nothing here installs, wipes or removes a machine, and each
- * call that changes one follows the renewal of the Lease and the machine's mark.
+ * configuration, upgrade and reboot first tries to renew the Lease, and marks the Node.
  *
  * @module
  */

@@ -3,7 +3,7 @@
 /**
  * Follows a step of the run until it is complete, needs a person, or is interrupted.
  *
- * A server would finish a rollback after its client has given up. Here nobody would, so a stop
+ * A server would finish a rollback after its client has given up. A run cannot, so a stop
  * waits for the nodes that are still being changed.
  *
  * @module
@@ -89,7 +89,7 @@ function describeIdle({ blockers, longWaits }: ClusterProgress): string {
   return withoutServerAdvice(`the rollout does not advance: ${causes[0] ?? "it names no cause"}`);
 }
 
-/** A server only reports these once a set is complete. Here nobody would read that report. */
+/** A server only reports these once a set is complete. A run must fail for them. */
 function stopForLateFailure({ state, plan, display }: Rollout, nowMs: number): void {
   const late = listLateFailures(state)
     .find(({ decided }) => nowMs - instantMs(decided) >= GRACE_MS.other);

@@ -98,7 +98,7 @@ function judge(
   codes: ReadonlySet<string>,
 ): Finding {
   const isFinal = finding.code === CheckReason.OtherSecrets.code ||
-    refusals.some(({ isFinal, message }) => isFinal && message === finding.message);
+    refusals.some(({ isFinal, code }) => isFinal && code === finding.code);
   if (isFinal) return { ...finding, status: "serious", id: "", accepted: false };
   if (finding.status !== "serious") return { ...finding, id: "" };
   return codes.has(finding.code) ? { ...finding, status: "warning", accepted: true } : finding;

@@ -113,7 +113,7 @@ function describeSuccess(
     ...unready.length > 0 ? [`Not ready, as before this run: ${namesOf(unready)}.\n`] : [],
     length === 1 ? "The node runs its file." : `All ${length} nodes run their files.`,
     ...length < plan.nodes.length ? [` ${plan.nodes.length - length} more have none.`] : [],
-    ...isUnwatched ? [" Nobody watches for late failures now; --watch 10m would."] : [],
+    ...isUnwatched ? [" Later failures are not monitored without --watch."] : [],
   ].join("");
 }
 

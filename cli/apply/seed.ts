@@ -116,7 +116,7 @@ function revertOf(
   };
 }
 
-/** Only one worker at a time is changed, unless the user has raised the budget. */
+/** Only one worker at a time reboots, unless the user has raised the budget. */
 function specOfSet(role: PlannedNode["role"], { annotations }: ApplySettings, size: number) {
   const { maxUnavailable = 1 } = settingsOf({ annotations });
   if (role === "controlplane" || maxUnavailable === 1) return setSpecOf(ROLES[role]);

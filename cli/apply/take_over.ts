@@ -16,7 +16,7 @@ import {
 } from "../../controllers/safety/evidence/crash_loops.ts";
 import { describeFailure, describeOpen, isOpen } from "../../controllers/safety/probes/results.ts";
 import { createProbeRunner, nextRunMs } from "../../controllers/safety/probes/runner.ts";
-import { findSubject } from "../../controllers/safety/probes/subject.ts";
+import { findSubject, type ProbeSubject } from "../../controllers/safety/probes/subject.ts";
 import { FAILED_MS, LOST_MS } from "../../controllers/safety/timers.ts";
 import { findTarget } from "../../controllers/shared/talos_target.ts";
 import { peekResource, putResource } from "../../lib/cosi/typed.ts";
@@ -69,13 +69,17 @@ async function poll(
 async function findFailedProbe(run: Rollout, id: string, due: readonly Probe[]): Promise<string> {
   const { state, reader, calls, clock, signal } = run;
   const machine = peekResource(state, ClusterMachine, id);
-  const subject = machine && await findSubject(machine, reader);
-  if (subject === undefined) return "";
+  let subject: ProbeSubject | undefined;
   // It has the name of the controller's objects, so it also removes those of the earlier run.
   const runner = createProbeRunner({ ...calls, clock }, "config");
   const startMs = clock.nowMs();
   let probes = due;
   const reason = await poll(run, async () => {
+    subject ??= machine && await findSubject(machine, reader);
+    if (subject === undefined) {
+      const reason = "its probes cannot run, because its Node is unknown";
+      return { reason, endMs: startMs + FAILED_MS, pauseMs: HEALTH_POLL_MS };
+    }
     probes = await runner.run({ kind: "result", probes, run: String(startMs) }, subject, signal);
     return {
       reason: probes.some(isOpen) ? describeOpen(probes) : "",

@@ -11,6 +11,7 @@ import { MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { MachineStatusSpecSchema } from "../../../proto/gen/talos/resource/runtime_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import {
   ClusterMachineConfig,
   ClusterMachineConfigStatus,
@@ -304,9 +305,10 @@ Deno.test("planApply() does not use try mode for a first configuration whose rep
 function nextStep(
   progress: Exclude<SpecInit<typeof ClusterMachineConfigStatus>, Message>,
   facts: Partial<ApplyFacts>,
+  machine = MACHINE,
 ): string {
   const stage = Stage.MACHINE_STAGE_RUNNING;
-  const plan = planApply(MACHINE, {
+  const plan = planApply(machine, {
     ...FACTS,
     stage,
     live: create(MachineStatusSpecSchema, { stage }),
@@ -345,6 +347,18 @@ Deno.test("planApply() does not use a slot for a change that no canary has passe
     "apply",
   );
   strictEqual(nextStep(SETTLING, { slotState: turnFor("6", []) }), "try");
+});
+
+Deno.test("of the control planes in a wave, only the first takes a further change as its fix", () => {
+  const labels = { [LABEL_CONTROL_PLANE_ROLE]: "" };
+  const controlPlane = fakeResource(ClusterMachine, ID, {}, { labels });
+  const verdict = { isPassed: false, reason: "kubelet is not running", isOverdue: true };
+  const slot = create(MachineSlotSchema, { machine: ID, number: 7n, configVersion: "6" });
+  const stepOf = (machine: typeof MACHINE, isOldest: boolean): string =>
+    nextStep(SETTLING, { verdict, slotState: { ...TURN, slot, others: ["x"], isOldest } }, machine);
+  strictEqual(stepOf(controlPlane, true), "try");
+  strictEqual(stepOf(controlPlane, false), "WaitingForRolloutSlot");
+  strictEqual(stepOf(MACHINE, false), "try");
 });
 
 Deno.test("planApply() continues no change after a state restore until the machine is read", () => {

@@ -294,3 +294,21 @@ Deno.test("a machine that failed before the baseline makes a failed check uncert
   world.put(MachineRolloutStatus, "x", { rollouts: [fix] });
   strictEqual(await judge(3, baseline), "passed");
 });
+
+Deno.test("an uncertain failure leaves the gate only for a machine that waits for the same change", async () => {
+  const { world, change, judge } = start(CONDITION);
+  const baseline = await change("down");
+  const record = (subject: string, phase: Phase) => ({
+    change: { kind: Kind.PATCH, subject },
+    phase,
+  });
+  world.put(ClusterMachineStatus, "x", { ready: true });
+  world.put(MachineSetSlots, "s", { slots: [{ machine: "w", baseline }] });
+  world.put(MachineRolloutStatus, "w", {
+    rollouts: [record("earlier", Phase.PASSED), record("own", Phase.VERIFYING)],
+  });
+  for (const [subject, expected] of [["earlier", "uncertain"], ["own", "passed"]] as const) {
+    world.put(MachineRolloutStatus, "x", { rollouts: [record(subject, Phase.QUEUED)] });
+    strictEqual(await judge(3, baseline), expected, subject);
+  }
+});

@@ -3,7 +3,8 @@
 /**
  * Selects the workers that get a change at once, if it needs no reboot: one first, and then waves
  * that double, or grow tenfold if the change has no impact. A wave starts when the one before it has
- * ended, so a failure stops the rollout at its wave. Control planes get only the latter in waves.
+ * ended, so a failure stops the rollout at its wave. Control planes have waves only for a change
+ * without impact.
  *
  * Only machines that were healthy, and run the same change, count as passed. Another change starts
  * with one machine again, and the slots of a wave are valid for one version of the configuration.

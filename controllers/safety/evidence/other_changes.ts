@@ -105,7 +105,8 @@ export async function isSlotAwaited(
   const recordsOf = async (id: string): Promise<MachineRollout[]> =>
     ((await reader.find(MachineRolloutStatus, id))?.spec.rollouts ?? [])
       .filter(({ isSuperseded, isSkipped, isHeld }) => !isSuperseded && !isSkipped && !isHeld);
-  const own = new Set((await recordsOf(changed.machine)).map(({ change }) => keyOfChange(change)));
+  const open = (await recordsOf(changed.machine)).filter(({ phase }) => phase !== Phase.PASSED);
+  const own = new Set(open.map(({ change }) => keyOfChange(change)));
   for (const member of await listOthers(changed, reader)) {
     if (member.metadata.labels[LABEL_MACHINE_SET] !== labels[LABEL_MACHINE_SET]) continue;
     const queued = (await recordsOf(member.metadata.id))

@@ -46,9 +46,9 @@ export class Cell implements AsyncDisposable {
   readonly #before: Config;
   readonly #boots: ReadonlyMap<Machine, number>;
 
-  constructor(name: OperationName, site: RolloutSite, operation = OPERATIONS[name]) {
+  constructor(name: OperationName, site: RolloutSite) {
     this.name = name;
-    this.operation = operation;
+    this.operation = OPERATIONS[name];
     this.site = site;
     this.machines = [...site.world.machines];
     this.#before = itemAt(this.machines.flatMap(({ config }) => config ?? []), 0);

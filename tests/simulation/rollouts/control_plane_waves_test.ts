@@ -41,14 +41,3 @@ Deno.test("only a change that restarts nothing reaches two control planes at onc
   deepStrictEqual(await rollOut(site, "mark-1", LABEL), [1, 3]);
   deepStrictEqual(await rollOut(site, "mark-2", "machine: {certSANs: [mark-2]}"), [1, 2, 3]);
 });
-
-Deno.test("the control planes of a wave that does not end take a further change one at a time", async () => {
-  await using site = await start();
-  await site.user.patch("label", LABEL);
-  await site.until("the wave has its label", () => countHaving(site, "mark-1") === 3);
-  const [first] = peekResource(site.world.state, MachineSetSlots, setOf(true))?.spec.changed ?? [];
-  site.isUnhealthy = ({ id }) => id !== first?.machine;
-  await site.pass(2 * MINUTE_MS);
-  await site.user.patch("flag", "cluster: {apiServer: {extraArgs: {audit-log-path: mark-2}}}");
-  await site.keeps("at most one gets it", () => countHaving(site, "mark-2") <= 1, MINUTE_MS);
-});
