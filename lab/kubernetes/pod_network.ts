@@ -198,9 +198,12 @@ export class PodNetwork {
 
 /** The first value at one of the paths, each of which starts with a document's kind or a section. */
 function find(documents: Documents, ...paths: readonly string[]): unknown {
-  return paths.flatMap((path) =>
-    documents.map(({ kind, value }) => valueAt({ ...value, [kind]: value }, ...path.split(" ")))
-  ).find((value) => value !== undefined);
+  return paths.flatMap((path) => {
+    const keys = path.split(" ");
+    return documents.map(({ kind, value }) =>
+      valueAt(value, ...keys.slice(kind === keys[0] ? 1 : 0))
+    );
+  }).find((value) => value !== undefined);
 }
 
 function isOnHost(pod: Tree): boolean {

@@ -90,15 +90,19 @@ export const REMOVED_FLAGS: FlagChanges = {
   },
 };
 
-function minorOfChange(
-  changes: FlagChanges,
-  component: FlagComponent,
-  name: string,
-): number | undefined {
-  const found = Object.entries(changes[component] ?? {})
-    .find(([, names]) => names.split(/\s+/).includes(name));
-  return found && Number(found[0]);
+/** The minor version of each change, by `COMPONENT FLAG`. */
+function indexChanges(changes: FlagChanges): ReadonlyMap<string, number> {
+  return new Map(
+    Object.entries(changes).flatMap(([component, byMinor]) =>
+      Object.entries(byMinor).flatMap(([minor, names]) =>
+        names.split(/\s+/).map((name) => [`${component} ${name}`, Number(minor)] as const)
+      )
+    ),
+  );
 }
+
+const ADDED_IN = indexChanges(ADDED_FLAGS);
+const REMOVED_IN = indexChanges(REMOVED_FLAGS);
 
 /** The minor version with known flags that is nearest to this one. */
 export function nearestFlagMinor(minor: number): number {
@@ -109,9 +113,9 @@ export function nearestFlagMinor(minor: number): number {
 export function hasFlag(component: FlagComponent, minor: number, flag: string): boolean {
   // Kubernetes reads an underscore as a dash.
   const name = flag.replaceAll("_", "-");
-  const removed = minorOfChange(REMOVED_FLAGS, component, name);
+  const removed = REMOVED_IN.get(`${component} ${name}`);
   if (removed !== undefined) return minor < removed;
-  const added = minorOfChange(ADDED_FLAGS, component, name);
+  const added = ADDED_IN.get(`${component} ${name}`);
   return added === undefined ? FLAGS_OF_34[component].has(name) : minor >= added;
 }
 
