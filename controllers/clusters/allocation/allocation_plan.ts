@@ -150,11 +150,13 @@ export function planAllocation(
   // A drained machine is about to be cleared, which triggers no reconciliation.
   const hasChanged = changes.length > 0 || spec.reason !== current?.spec.reason ||
     removals.values().some((stage) => stage === "drained");
+  // Between its removals and its size, a scale-down seems to have named the machines that it keeps.
+  const needsBasis = changes.length > 0 || resize.unnamedSurplus < facts.unnamedSurplus;
   return {
     kind: "write",
     spec,
     labels: { [LABEL_CLUSTER]: set.metadata.labels[LABEL_CLUSTER] ?? "" },
-    ...(changes.length === 0 ? {} : { action: changes }),
+    ...(needsBasis ? { action: changes } : {}),
     ...(waiting === undefined ? {} : { waiting }),
     ...(isDone && sizeOf(set) !== Infinity ? {} : {
       retryAfterMs: unsettledMs ||

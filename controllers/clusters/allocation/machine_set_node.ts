@@ -137,7 +137,8 @@ export function machineSetNodeController(ports: AllocationPorts): Controller {
       return { ...facts, members };
     },
     plan: planAllocation,
-    act: (set, changes, { facts }) => ports.nodes.write(set, facts.nodes, changes),
+    act: async (set, changes, { facts: { nodes, unnamedSurplus } }) =>
+      await ports.nodes.write(set, nodes, changes) ? {} : { unnamedSurplus },
   });
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { nextTick } from "../../../lib/base/tick.ts";
 import type { Harness } from "../../../lib/cosi/testing.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -18,6 +19,7 @@ import {
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_ETCD_HEALTH,
   ANNOTATION_LEAVE_FIRST,
+  ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_MAY_DRAIN,
   ANNOTATION_MAY_LEAVE,
   ANNOTATION_REPLACE,
@@ -26,6 +28,7 @@ import {
   LABEL_CONNECTED,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
+import { withEtcdMutex } from "../../safety/etcd/mutex.ts";
 import { createRunningMachine } from "../../safety/evidence/testing.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
@@ -195,6 +198,28 @@ Deno.test("a paused set records its whole surplus at once, and starts no removal
   await harness.update(MachineSet, "w", { ...sized(1), deleteStrategy: 1 });
   deepStrictEqual(await idsOf(harness), ["m1"]);
   deepStrictEqual(await annotationsOf(harness, "m2"), [ANNOTATION_SCALED_DOWN]);
+});
+
+Deno.test("half of a planned scale-down does not let the set choose its kept machine", async () => {
+  await using harness = await prepare(["m1", "m2", "m3"]);
+  await harness.create(MachineSet, "w", sized(3), { labels: WORKERS });
+  await run(harness);
+  for (const id of ["m1", "m2", "m3"]) await bringUp(harness, id);
+  // A surplus that a lock has kept is not chosen later.
+  const locked = { annotations: { [ANNOTATION_MACHINE_LOCKED]: "" } };
+  for (const id of ["m1", "m2", "m3"]) await harness.update(MachineSetNode, id, {}, locked);
+  await harness.update(MachineSet, "w", sized(2));
+  await harness.settled();
+  const unlocked = { annotations: {}, finalizers: ["test"] };
+  for (const id of ["m1", "m2", "m3"]) await harness.update(MachineSetNode, id, {}, unlocked);
+  deepStrictEqual(await idsOf(harness), ["m1", "m2", "m3"]);
+  // A change set writes its removals first, and then the size.
+  await withEtcdMutex(await harness.state(), "c", async () => {
+    await harness.teardown(MachineSetNode, "m3");
+    for (let ticks = 0; ticks < 50; ticks++) await nextTick();
+    await harness.update(MachineSet, "w", sized(1));
+  });
+  deepStrictEqual(await idsOf(harness), ["m1", "m2"]);
 });
 
 Deno.test("a started removal becomes final when it is cleared, released or has nothing to wipe", async () => {

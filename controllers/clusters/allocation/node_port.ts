@@ -47,12 +47,15 @@ export interface NodePort {
   edit(node: Node, marks: NodeMarks): Promise<void>;
   /** Ends a node's replacement, unless a successor has been added: that would become a surplus. */
   keep(node: Node): Promise<void>;
-  /** The basis is the set's size and all its nodes, so half of a change set is never one. */
+  /**
+   * The basis is the set's size and all its nodes, so half of a change set is never one. Returns
+   * whether it still held.
+   */
   write(
     set: Resource<typeof MachineSet>,
     nodes: readonly Node[],
     changes: readonly NodeChange[],
-  ): Promise<void>;
+  ): Promise<boolean>;
   listCancelable(nodes: readonly Metadata[]): Set<string>;
 }
 
@@ -94,13 +97,14 @@ export function createNodePort(state: State & StateView): NodePort {
     write: ({ metadata: { id, labels }, spec }, nodes, changes) =>
       withEtcdMutex(state, labels[LABEL_CLUSTER] ?? "", async () => {
         const stored = listResources(state, MachineSetNode, { [LABEL_MACHINE_SET]: id });
-        if (!isDeepStrictEqual(stored.map(contentOf), nodes.map(contentOf))) return;
-        if (!isDeepStrictEqual(peekResource(state, MachineSet, id)?.spec, spec)) return;
+        if (!isDeepStrictEqual(stored.map(contentOf), nodes.map(contentOf))) return false;
+        if (!isDeepStrictEqual(peekResource(state, MachineSet, id)?.spec, spec)) return false;
         const byId = new Map(nodes.map((node) => [node.metadata.id, node]));
         await allFinished(changes.map((change) => {
           const node = byId.get(change.id);
           return node === undefined ? create(change) : edit(node, change);
         }));
+        return true;
       }),
   };
 }
