@@ -20,6 +20,7 @@ import { createSignal } from "../../lab/signal.ts";
 import type { ClusterWorld } from "../../lab/world.ts";
 import {
   type BenchPod,
+  renderConfigMapMetadata,
   renderDeployment,
   renderPod,
   renderSpareNode,
@@ -32,6 +33,12 @@ export const PODS_PER_NODE = 30;
 const [START_MS, STOP_MS] = [1_000, 500];
 
 const OWN_POD = /^\/api\/v1\/namespaces\/team-\d+\/pods\/app-[\w-]+-(\d+)(\/eviction)?$/;
+
+/** The collections that never change. A drain stops for a pod whose ConfigMap is missing. */
+const OF_EACH_APP: ReadonlyMap<string, (app: number) => string> = new Map([
+  ["/apis/apps/v1/deployments", renderDeployment],
+  ["/api/v1/configmaps", renderConfigMapMetadata],
+]);
 
 interface Change {
   readonly node: string;
@@ -106,13 +113,14 @@ export class CrowdedCluster {
       if (query.has("watch")) return this.#watch(Number(query.get("resourceVersion")), node);
       return this.#page(query, this.#journal.length, () => this.#listPods(node));
     }
-    if (path === "/apis/apps/v1/deployments") {
+    const renderOfApp = OF_EACH_APP.get(path);
+    if (renderOfApp !== undefined) {
       if (query.has("watch")) return reply(new ReadableStream());
       const length = this.#apps;
       return this.#page(
         query,
         1,
-        () => Array.from({ length }, (_, at) => () => renderDeployment(at)),
+        () => Array.from({ length }, (_, at) => () => renderOfApp(at)),
       );
     }
     if (path === "/api/v1/nodes" && !query.has("watch")) {

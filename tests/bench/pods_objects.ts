@@ -204,6 +204,11 @@ export function renderDeployment(app: number): string {
 }
 
 /** A Node that has no machine. */
+export function renderConfigMapMetadata(app: number): string {
+  const metadata = { name: `app-${app}`, namespace: `team-${app % NAMESPACES}` };
+  return JSON.stringify({ kind: "PartialObjectMetadata", metadata });
+}
+
 export function renderSpareNode(name: string): string {
   const room = { cpu: "4", memory: "8Gi", pods: "110" };
   const status = {

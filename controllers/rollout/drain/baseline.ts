@@ -15,7 +15,7 @@ import {
   listBlockersElsewhere,
   type ReserveRoom,
 } from "../../../adapters/kubernetes/room.ts";
-import { finish, type Steps } from "../../../lib/base/steps.ts";
+import type { Steps } from "../../../lib/base/steps.ts";
 import {
   type TrackedWorkload,
   TrackedWorkload_Pin as Pin,
@@ -25,11 +25,6 @@ import { predictRefusal } from "./pod_budgets.ts";
 import { type ClusterPods, countWanted, isStorage, type Replica } from "./replicas.ts";
 
 /** The records of those of these workloads that have a ready replica. */
-export function takeBaseline(cluster: ClusterPods, names: Iterable<string>): TrackedWorkload[] {
-  return finish(takeBaselineInSteps(cluster, names));
-}
-
-/** {@linkcode takeBaseline} with a step for each node and each workload. */
 export function* takeBaselineInSteps(
   cluster: ClusterPods,
   names: Iterable<string>,

@@ -11,6 +11,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { findFreeRoom } from "../../../adapters/kubernetes/room.ts";
+import { finish, type Steps } from "../../../lib/base/steps.ts";
 import {
   type ClusterDrainStatusSpec,
   ClusterDrainStatusSpecSchema,
@@ -68,6 +69,11 @@ interface Pass {
 const CALL_IN_FLIGHT_MS = 30_000;
 
 export function planDrains(facts: DrainFacts): DrainPlan {
+  return finish(planDrainsInSteps(facts));
+}
+
+/** {@linkcode planDrains} for a cluster whose plan would block the thread. */
+export function* planDrainsInSteps(facts: DrainFacts): Steps<DrainPlan> {
   const { stored, cluster, attempts } = facts;
   const pass: Pass = {
     entries: listEntries(facts),
@@ -75,7 +81,7 @@ export function planDrains(facts: DrainFacts): DrainPlan {
     evictions: new Set(),
     avoided: new Set(),
   };
-  if (typeof cluster === "object") decideNodes(pass, cluster, facts);
+  if (typeof cluster === "object") yield* decideNodes(pass, cluster, facts);
   if (typeof cluster === "string") {
     for (const entry of pass.entries.filter(({ request }) => isWaiting(request))) {
       entry.drain = withRevocation(entry.drain, withoutPods(entry, cluster, facts), facts.nowMs);
@@ -186,7 +192,7 @@ function withoutPods({ request, drain }: Entry, error: string, facts: DrainFacts
   return drain.state === State.STOPPED ? drain : withState(drain, State.WAITING, reason);
 }
 
-function decideNodes(pass: Pass, cluster: ClusterPods, facts: DrainFacts): void {
+function* decideNodes(pass: Pass, cluster: ClusterPods, facts: DrainFacts): Steps<void> {
   const { entries } = pass;
   const reserve = findFreeRoom(cluster)();
   for (const pod of listUnscheduled(cluster)) reserve(pod);
@@ -220,10 +226,11 @@ function decideNodes(pass: Pass, cluster: ClusterPods, facts: DrainFacts): void 
       reserve,
       nowMs: facts.nowMs,
     };
-    const records = pass.records.getOrInsertComputed(
-      rollout,
-      () => updateWorkloads(facts, rebooting, context),
-    );
+    yield;
+    const records = pass.records.get(rollout) ??
+      (yield* updateWorkloads(facts, rebooting, context));
+    pass.records.set(rollout, records);
+    yield;
     const workloads = records.values()
       .map((record) => ({ record, pods: cluster.replicas.get(record.name) ?? [] }))
       .filter((each) =>
@@ -246,6 +253,7 @@ function decideNodes(pass: Pass, cluster: ClusterPods, facts: DrainFacts): void 
     for (const pod of plan.evictions ?? []) pass.evictions.add(pod);
     if (request.stage !== "suspended") recreateFailedPods(pass, [...records.values()], context);
   }
+  yield;
 }
 
 /** The replicas that the scheduler has yet to try. Moved pods must not take their room. */

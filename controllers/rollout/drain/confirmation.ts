@@ -16,13 +16,14 @@ import type { FindObject } from "../../../adapters/kubernetes/node_workloads.ts"
 import { limitConcurrency } from "../../../lib/base/concurrency_limit.ts";
 import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import { nextTick } from "../../../lib/base/tick.ts";
+import { finishInSlices } from "../../../lib/cosi/state/slices.ts";
 import {
   type ClusterDrainStatusSpec,
   NodeDrain_State as State,
   NodeDrainSchema,
 } from "../../../proto/gen/batuta/drain_pb.ts";
 import type { DrainFacts } from "./facts.ts";
-import { type DrainPlan, planDrains } from "./cluster_plan.ts";
+import { type DrainPlan, planDrainsInSteps } from "./cluster_plan.ts";
 import { type ClusterPods, readClusterPods, type Replica } from "./replicas.ts";
 import { withScales } from "./scales.ts";
 import { findMissingObjects } from "./missing_objects.ts";
@@ -52,9 +53,10 @@ export async function gatherConfirmed<F extends DrainFacts>(
   const { list, find, signal } = source;
   try {
     const listed = await readClusterPods(list);
+    const isCached = list.reduced !== undefined && mayLag(listed.listed);
+    if (isCached) await nextTick();
     const missing = await findMissingObjects(listed, source);
     let cluster: ClusterPods = { ...listed, missing };
-    const isCached = list.reduced !== undefined && mayLag(cluster.listed);
     // The names of the nodes, and the UIDs of the pods.
     const confirmed = new Set<string>();
     for (let sampled = SAMPLED_REPLICAS;;) {
@@ -64,7 +66,7 @@ export async function gatherConfirmed<F extends DrainFacts>(
       if (!isCached) return facts;
       // A plan of many workloads takes long, so other work goes first.
       await nextTick();
-      const plan = planDrains(facts);
+      const plan = await finishInSlices(planDrainsInSteps(facts));
       const atStake = listNodesAtStake(facts.requests, stored, plan.spec, cluster);
       const nodes = atStake.difference(confirmed);
       const siblings = listSiblings(atStake, sampled, facts, cluster)

@@ -2,8 +2,9 @@
 
 /** Keeps the list of the workloads that a rollout protects. @module */
 
+import type { Steps } from "../../../lib/base/steps.ts";
 import type { TrackedWorkload } from "../../../proto/gen/batuta/drain_pb.ts";
-import { isAmong, takeBaseline } from "./baseline.ts";
+import { isAmong, takeBaselineInSteps } from "./baseline.ts";
 import type { DrainFacts, DrainRequest, RolloutContext, RolloutNodes } from "./facts.ts";
 import { advanceFailure, withoutInterruptedDiagnosis } from "./failures.ts";
 import { unpack } from "./stored_workloads.ts";
@@ -52,11 +53,11 @@ export function readRecords(
  *
  * @param rebooting The nodes that are cordoned for a reboot. They count as room.
  */
-export function updateWorkloads(
+export function* updateWorkloads(
   facts: DrainFacts,
   rebooting: ReadonlySet<string>,
   context: RolloutContext,
-): Map<string, TrackedWorkload> {
+): Steps<Map<string, TrackedWorkload>> {
   const { cluster, nowMs } = context;
   const records = readRecords(facts, context) ?? inheritRecords(facts, context);
   const own = listOwnNodes(context, facts.requests);
@@ -74,7 +75,9 @@ export function updateWorkloads(
     name,
     pods.map((pod) => isCrashLooping(pod, context) ? { ...pod, isReady: true } : pod),
   ]));
-  for (const fresh of takeBaseline({ ...cluster, nodes, replicas }, replicas.keys())) {
+  for (
+    const fresh of yield* takeBaselineInSteps({ ...cluster, nodes, replicas }, replicas.keys())
+  ) {
     const { pin, isReplicated, isSpread, expectedReady, wanted } = records.get(fresh.name) ??
       withReplicaCount(fresh, context);
     records.set(fresh.name, {

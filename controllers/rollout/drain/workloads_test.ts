@@ -6,7 +6,7 @@ import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import type { Tree } from "../../../adapters/kubernetes/objects.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { finish } from "../../../lib/base/steps.ts";
-import { takeBaseline } from "./baseline.ts";
+import { takeBaselineInSteps } from "./baseline.ts";
 import { recordDrainedWorkloads } from "./forecast.ts";
 import { readClusterPods } from "./replicas.ts";
 import { TestCluster } from "./testing_cluster.ts";
@@ -122,7 +122,7 @@ Deno.test("a generic ephemeral volume on local storage pins nothing", async () =
     const pods = await readClusterPods((path) =>
       Promise.resolve(path.endsWith("/pods") ? [pod] : cluster.list(path))
     );
-    return takeBaseline(pods, pods.replicas.keys())[0]?.pin;
+    return finish(takeBaselineInSteps(pods, pods.replicas.keys()))[0]?.pin;
   };
   ok(await pinOf({ persistentVolumeClaim: { claimName: "web-0" } }));
   strictEqual(await pinOf({ ephemeral: {} }), 0);
@@ -132,7 +132,7 @@ Deno.test("a replica whose start time is unknown does not hide that of another",
   const cluster = new TestCluster(["a", "b"], 8, [web("ab")], () => 0);
   for (const pod of cluster.pods.slice(1)) pod.readyChangedMs = pod.createdMs + 95_000;
   const pods = await readClusterPods((path) => Promise.resolve(cluster.list(path)));
-  strictEqual(takeBaseline(pods, pods.replicas.keys())[0]?.startMs, 95_000);
+  strictEqual(finish(takeBaselineInSteps(pods, pods.replicas.keys()))[0]?.startMs, 95_000);
 });
 
 Deno.test("a workload with one replica left stops a reboot before the first node", async () => {
