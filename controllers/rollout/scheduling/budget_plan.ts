@@ -274,7 +274,11 @@ function whyOverBudget(candidate: Candidate, ledger: Ledger): Reason | undefined
   // date from a time when it was broken, or their machines were locked.
   const order = [...slots.keys()];
   const earlier = order.slice(0, order.indexOf(candidate.machine)).filter(isOther);
-  const hasFailed = (machine: string) => slots.get(machine)?.wasBroken ?? true;
+  const hasFailed = (machine: string): boolean => {
+    const { step = Step.READY, hasStarted = false } = candidateOf.get(machine) ?? {};
+    const isDownUnasked = step < Step.READY && !hasStarted && down.includes(machine);
+    return isDownUnasked || (slots.get(machine)?.wasBroken ?? true);
+  };
   if (hasSlot && !unavailable.some(hasFailed) && fits(candidate, earlier, ledger)) {
     return undefined;
   }

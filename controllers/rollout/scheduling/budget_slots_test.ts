@@ -43,6 +43,11 @@ const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>
     { ...A, ...FAILED_JOB },
     "a",
   ],
+  "stops a drain for a machine that has failed while its later slot was unused": [
+    [candidate("a", DRAIN), candidate("b", { ...DRAIN, sinceMs: 1 })],
+    { ...admitted(candidate("a"), candidate("b", DRAINED)), down: ["b"] },
+    `a b a:${WAITS} b:${WAITS}`,
+  ],
   "continues the drain of a removal although the Jobs fail": [
     [candidate("a", { ...DRAIN, ...REMOVAL })],
     { ...admitted(candidate("a", REMOVAL)), ...FAILED_JOB },
