@@ -41,12 +41,12 @@ export function drainRulesOf(situation: Situation): DrainRules {
   };
 }
 
-/** Records when the last call has ended a wait for a replica, or for the only control plane. */
+/** Records when the last call has ended a wait for a replica, or for a rebooting machine. */
 export function observeReplicaWait(
   { waitedForReplica, blockerCode }: Situation["record"],
-  { nowMs, isApiOrderedDown = false }: Pick<Situation, "nowMs" | "isApiOrderedDown">,
+  { nowMs, awaitsOrderedReturn = false }: Pick<Situation, "nowMs" | "awaitsOrderedReturn">,
 ): Changes {
-  const waits = UNTIMED_WAITS.includes(blockerCode) || isApiOrderedDown;
+  const waits = UNTIMED_WAITS.includes(blockerCode) || awaitsOrderedReturn;
   return {
     waitedForReplica: waits,
     ...waitedForReplica && !waits && { replicaWaitEnded: timestampFromMs(nowMs) },
@@ -56,7 +56,7 @@ export function observeReplicaWait(
 /** Only a wait for an eviction or a call times out. */
 export function isDrainLate(situation: Situation): boolean {
   const { since, replicaWaitEnded = since, blockerCode, drainWait } = situation.record;
-  if (UNTIMED_WAITS.includes(blockerCode) || situation.isApiOrderedDown) return false;
+  if (UNTIMED_WAITS.includes(blockerCode) || situation.awaitsOrderedReturn) return false;
   const startMs = Math.max(instantMs(since), instantMs(replicaWaitEnded));
   const hasTimedOut = drainWait === DrainWait.TIMED_OUT;
   return countedMs(situation, startMs, hasTimedOut) > situation.settings.drainTimeoutMs;

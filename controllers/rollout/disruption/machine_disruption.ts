@@ -66,7 +66,7 @@ import {
 } from "../../safety/guards/pending_operations.ts";
 import { type DrainPort, setCordoned } from "./drain.ts";
 import { awaitsOnlyWorkloads, GATE_INPUTS, hasStrandedPods, isBack } from "./early_uncordon.ts";
-import { isApiOrderedDown } from "./api_downtime.ts";
+import { awaitsOrderedReturn } from "./ordered_downtime.ts";
 import { HOOK_STATUS } from "./hook_step.ts";
 import { planDisruption, WITHOUT_NODE } from "./procedure_plan.ts";
 import type { RequestPort } from "./request_port.ts";
@@ -217,8 +217,8 @@ async function gatherFacts(
     drainMode: drainModeOf(settings),
     hasNode: node !== undefined,
     hasChecks,
-    isApiOrderedDown: Boolean(current?.spec.blocker) &&
-      await isApiOrderedDown(machine, reader, inputs.nowMs),
+    awaitsOrderedReturn: Boolean(current?.spec.blocker) &&
+      await awaitsOrderedReturn(machine, current?.spec.blockerCode ?? "", reader, inputs.nowMs),
     replicas: details.replicas,
     waitsForReplicas: details.waitsForReplicas,
     evidence: isObserved ? evidence : undefined,

@@ -42,8 +42,8 @@ export interface ProcedureFacts extends OperationFacts, Moment {
   /** With such a request: when a restore of the cluster's etcd last made progress. */
   readonly etcdRestoredMs?: number;
   readonly hasChecks: boolean;
-  /** Set if the drain is blocked while the only control plane reboots. No timeout runs then. */
-  readonly isApiOrderedDown?: boolean;
+  /** Set if the drain is blocked while a machine that it needs reboots. No timeout runs then. */
+  readonly awaitsOrderedReturn?: boolean;
   /** Set while a machine is back and serves, and the server still keeps its node cordoned. */
   readonly cordonUse?: "useful" | "harmful" | undefined;
   /** Before a requested reboot: the health checks that fail. */

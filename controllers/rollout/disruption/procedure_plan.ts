@@ -313,7 +313,7 @@ function continueDrain(situation: Situation): Move {
   }
   const isLate = isDrainLate(situation);
   // An API that has listed the nodes is there, whatever it refuses afterwards.
-  const hasNoApi = call === "inspect" && elapsedMs > NO_API_MS && !situation.isApiOrderedDown;
+  const hasNoApi = call === "inspect" && elapsedMs > NO_API_MS && !situation.awaitsOrderedReturn;
   const { onTimeout, withoutApi, advice } = endOfDrain(situation);
   if (isLate && onTimeout === "proceed" || hasNoApi && withoutApi === "proceed") {
     return skipDrain(situation);
