@@ -58,13 +58,15 @@ export async function restoreEtcd(site: Site): Promise<void> {
   const isRestored = (): boolean =>
     world.etcd.voters.filter((each) => !old.includes(each)).length ===
       planes.length - without.length;
-  // An upgrade may have rebooted a control plane since, so the user repeats a refused request.
+  // The user repeats a request that a reboot has made the server refuse, or that a crash has lost.
   for (let attempt = 1; attempt <= RESTORE_ATTEMPTS; attempt++) {
     const spec = { request: `restore-${attempt}`, snapshot, noCopy: true, without };
     await client.apply(() => [put(EtcdRecovery, CLUSTER, { spec })]);
     const isRefused = (): boolean => {
       const { answer } = peekResource(world.state, EtcdRecoveryStatus, CLUSTER)?.spec ?? {};
-      return answer?.request === spec.request && answer.problems.length > 0;
+      return answer?.request === spec.request
+        ? answer.problems.length > 0
+        : peekResource(world.state, EtcdRecovery, CLUSTER) === undefined;
     };
     await waitUntil(site, LIMIT_MS, () => isRestored() || isRefused());
     if (!isRefused()) break;
