@@ -48,7 +48,7 @@ export function applyCommand(): CommandUnknownOpts {
     .option("--watch <duration>", "stay this long for late failures, such as 10m")
     .addHelpText(
       "after",
-      "\nExit codes: 0 every node runs its file, 1 refused or stopped, 2 invalid usage, " +
+      "\nExit codes: 0 every node runs its file and is ready, 1 refused, stopped or not ready, 2 invalid usage, " +
         "3 the run was not possible, 130 interrupted",
     )
     .action(async (options) => (await import("./direct/main.ts")).runApply(options));

@@ -12,7 +12,7 @@ import { runsInstaller } from "./versions.ts";
 const READ_BACK_MS = 2 * 60_000;
 const POLL_MS = 2_000;
 
-/** Why a node is not as the plan wants it. One that was not ready before need not be now. */
+/** Why a node is not as the plan wants it. The run is not to blame for one that was unready before. */
 export function findMismatch(
   { talos }: ApplyPlan,
   { id, name, text, isReady }: PlannedNode,
@@ -29,7 +29,7 @@ export function findMismatch(
 }
 
 /**
- * Returns the nodes as they are now.
+ * Returns the nodes as they are now. An unready one gets time, because the files may be its repair.
  *
  * @throws Ending if one differs from the plan.
  */
@@ -47,7 +47,7 @@ export async function readBack(
     problems = seen instanceof Error
       ? [formatError(seen)]
       : plan.nodes.flatMap((node) => findMismatch(plan, node, byId.get(node.id)) ?? []);
-    return problems.length === 0;
+    return problems.length === 0 && nodes.every(({ isReady }) => isReady);
   }, POLL_MS);
   if (problems.length > 0) {
     throw stopped(`at the end of the run, ${problems.slice(0, 3).join("; ")}`);

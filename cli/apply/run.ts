@@ -25,6 +25,7 @@ import { APPLY_EXIT, Ending, interrupted, refused } from "./ending.ts";
 import { type Notes, notesOf, withoutLease } from "./lease.ts";
 import { type ApplyPlan, planApply } from "./plan.ts";
 import type { ApplyNode, ApplyOptions, ApplyPorts } from "./ports.ts";
+import { readBack } from "./read_back.ts";
 import { readSettings } from "./settings.ts";
 import { type Survey, surveyCluster } from "./survey.ts";
 import { findInstaller, runsInstaller } from "./versions.ts";
@@ -102,15 +103,22 @@ async function askForConsent({ yes }: ApplyOptions, { terminal }: ApplyPorts): P
   if (!await terminal.confirm("Apply these changes?")) throw refused("nothing was changed.");
 }
 
+/** @throws Ending if a node is not ready. That is no stop, so the same files need no `--retry`. */
 function describeSuccess(
   plan: ApplyPlan,
   nodes: readonly ApplyNode[],
   isUnwatched: boolean,
 ): string {
   const unready = nodes.filter(({ isReady }) => !isReady);
+  if (unready.length > 0) {
+    throw new Ending(
+      APPLY_EXIT.stopped,
+      `Not ready, as before this run: ${namesOf(unready)}. The files are applied. ` +
+        'Run "batuta check" for the cause.',
+    );
+  }
   const { length } = plan.nodes.filter(({ hasFile }) => hasFile);
   return [
-    ...unready.length > 0 ? [`Not ready, as before this run: ${namesOf(unready)}.\n`] : [],
     length === 1 ? "The node runs its file." : `All ${length} nodes run their files.`,
     ...length < plan.nodes.length ? [` ${plan.nodes.length - length} more have none.`] : [],
     ...isUnwatched ? [" Later failures are not monitored without --watch."] : [],
@@ -146,7 +154,11 @@ async function run(options: ApplyOptions, ports: ApplyPorts, scope: Scope): Prom
   const isClean = typeof lease === "string" ||
     lease.holder === "" && Object.keys(notes).length === 0;
   if (isIdle && typeof lease === "string") refuseUnknownUpgrade(plan);
-  if (isIdle && isClean) return describeSuccess(plan, plan.nodes, false);
+  if (isIdle && isClean) {
+    if (plan.nodes.every(({ isReady }) => isReady)) return describeSuccess(plan, plan.nodes, false);
+    print("Waiting for all nodes to be ready.");
+    return describeSuccess(plan, await readBack(plan, ports, scope), false);
+  }
   if (!isIdle) await askForConsent(options, ports);
   // Most runs in CI change nothing, and need none of the controllers.
   const { converge } = await import("./converge.ts");

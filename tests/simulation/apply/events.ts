@@ -134,6 +134,20 @@ export async function neverReturns({ user, cell, files }: ApplyCell): Promise<vo
   await user.applyInVain(files, 3, { retry: true });
 }
 
+/** A machine that no file repairs holds no other, but the exit code is not 0 until it is ready. */
+export async function meetsBrokenMachine({ user, cell, files }: ApplyCell): Promise<void> {
+  const { site } = cell;
+  const broken = itemAt(site.workers, -1);
+  site.isUnhealthy = (machine) => machine === broken;
+  await site.until(`${broken.id} is not ready`, () => !broken.isReady);
+  await user.applyInVain(user.original, 1);
+  const { output } = await user.apply(files, 1);
+  site.expect("the machine is named", output.includes(`before this run: ${broken.hostname}.`));
+  site.expect("every machine has the change", cell.machines.every((each) => cell.has(each)));
+  site.isUnhealthy = () => false;
+  await user.applyInVain(files, 0);
+}
+
 /** "The node in flight finishes", and the same command continues. */
 export async function isInterrupted({ user, cell, files }: ApplyCell): Promise<void> {
   const { site } = cell;
