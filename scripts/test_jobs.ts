@@ -42,9 +42,10 @@ function isUnit({ path, locks }: TestFile): boolean {
   return !/^(?:tests|\.\.)?\//.test(path) && locks.length === 0;
 }
 
-/** A table, or a series of seeds in `tests/simulation` itself, is long enough for a job of its own. */
-function isSimulated({ path, locks }: TestFile): boolean {
-  return /^tests\/simulation\/.+\/(?!\w*table_test)\w+\.ts$/.test(path) && locks.length === 0;
+/** A table, a file with parts, or a series of seeds in `tests/simulation` itself has its own jobs. */
+function isSimulated({ path, locks, parts }: TestFile): boolean {
+  return /^tests\/simulation\/.+\/(?!\w*table_test)\w+\.ts$/.test(path) && locks.length === 0 &&
+    parts === 1;
 }
 
 function keyOf(file: TestFile): string {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Kills `batuta apply` before or after one of its writes, and runs the same command again, as a CI
+ * Kills `batuta apply` before or after one of its calls, and runs the same command again, as a CI
  * job that is retried. A good change must end with exit code 0 and one reboot for each step. A bad one
  * must never have broken two machines of a set, and the earlier files must repair it.
  *
@@ -61,6 +61,8 @@ export interface KillPlan extends ClusterOptions {
   readonly change: ChangeName;
   /** The point at which each process dies. Later ones survive. */
   readonly points: readonly number[];
+  /** The moments before and after a read that each process survives beyond its point. */
+  readonly reads?: readonly number[];
   /** The time between a death and the next start. */
   readonly pauseMs: number;
 }
@@ -72,11 +74,11 @@ const RETRY_MS = 12_000;
 async function runToVerdict(
   user: ApplySite,
   files: Files,
-  { points, pauseMs }: KillPlan,
+  { points, reads, pauseMs }: KillPlan,
 ): Promise<{ readonly last: ApplyProcess; readonly kills: number }> {
   for (let [runs, kills] = [1, 0];; runs++) {
     const last = user.start(files);
-    last.killAt(points[kills] ?? Infinity);
+    last.killAt(points[kills] ?? Infinity, reads?.[kills]);
     await user.ends(last);
     if (!last.isKilled && last.exitCode !== 3) return { last, kills };
     user.site.expect("the command gets to a verdict", runs < MAX_RUNS);
@@ -136,11 +138,13 @@ export async function simulateApplyKills(seed: number): Promise<SimulationResult
   const layout = { change, seed, controlPlanes: chance.pick([1, 3]), workers: 3 };
   const points = Array.from({ length: 1 + chance.below(3) }, () => 1 + chance.below(40));
   const pauseMs = chance.pick([0, 30_000, 600_000]);
+  const reads = points.map(() => chance.below(chance.pick([1, 20, 200])));
+  const plan = { ...layout, points, reads, pauseMs };
   await using user = await startKillSite(layout);
   const { site, site: { world } } = user;
-  world.note(JSON.stringify({ ...layout, points, pauseMs }));
+  world.note(JSON.stringify(plan));
   world.slowRate = chance.pick([0, 0.05]);
-  await runKills(user, { ...layout, points, pauseMs }).catch((error) => {
+  await runKills(user, plan).catch((error) => {
     if (world.problems.length === 0) {
       world.problems.push(String(error.message).replace(/\n[^]*/, ""));
     }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** One process of `batuta apply` in the simulated world. It can die before or after any write. @module */
+/** One process of `batuta apply` in the simulated world. It can die before or after any call. @module */
 
 import { isRolloutTaint } from "../../../adapters/kubernetes/placement_objects.ts";
 import type {
@@ -48,13 +48,17 @@ export class ApplyProcess {
   readonly #life = new AbortController();
   readonly #listeners = new Set<() => void>();
   #lastPoint = Infinity;
+  #readsToLive = Infinity;
   #report: (() => void) | undefined;
 
   constructor(site: RolloutSite, objects: ApiObjects, identity: string, options: ApplyOptions) {
     const { world, judge: oracle } = site;
     const { signal } = this.#life;
     const mayFail = (share: number): void => {
-      if (share === 1 && ++this.points >= this.#lastPoint) this.kill();
+      const isWrite = share === 1;
+      if (isWrite) this.points++;
+      else if (this.points >= this.#lastPoint) this.#readsToLive--;
+      if (this.points >= this.#lastPoint && this.#readsToLive <= 0) this.kill();
       if (this.isKilled || world.chance.happens(world.lossRate * share)) throw LOST;
     };
     this.#site = site;
@@ -108,9 +112,13 @@ export class ApplyProcess {
     this.#life.abort();
   }
 
-  /** Kills it at one of the next moments before or after a write. The first is 1. */
-  killAt(point: number): void {
+  /**
+   * Kills it at one of the next moments before or after a write, of which the first is 1, or that
+   * many moments before or after a read later.
+   */
+  killAt(point: number, reads: number = 0): void {
     this.#lastPoint = this.points + point;
+    this.#readsToLive = reads;
   }
 
   /** Ctrl-C. */
