@@ -7,7 +7,7 @@ import { tryList } from "../../../controllers/safety/presets/detection.ts";
 import { CheckReason } from "../../../resources/reasons/check.ts";
 import { APPLY_LEASE, CORDONED, LEASE_NOTES, UNVERIFIED } from "../apply_marks.ts";
 import type { LiveCluster } from "../live_cluster.ts";
-import { type CheckLine, lineOfReason } from "../report.ts";
+import { type CheckLine, lineOfReason, notChecked } from "../report.ts";
 
 const NODE_MARKS = {
   [UNVERIFIED]: '"batuta apply" has changed the node, and has not seen it pass',
@@ -34,13 +34,11 @@ function describeLease(lease: Tree | undefined): string | undefined {
 export async function reportUnfinishedApply(
   { list }: Pick<LiveCluster, "list">,
 ): Promise<CheckLine[]> {
-  // Other lines report an API that does not answer, and few roles may read these Leases.
-  const [leases = [], nodes = []] = await Promise.all(
-    [APPLY_LEASE.collection, "/api/v1/nodes"].map(async (path) => {
-      const objects = await tryList(list, path);
-      return typeof objects === "string" ? [] : objects;
-    }),
+  const lists = await Promise.all(
+    [APPLY_LEASE.collection, "/api/v1/nodes"].map((path) => tryList(list, path)),
   );
+  const [leases = [], nodes = []] = lists.map((each) => typeof each === "string" ? [] : each);
+  const failure = lists.find((each) => typeof each === "string");
   const lineOf = (message: string) => lineOfReason("warning", CheckReason.ApplyUnfinished(message));
   const ofLease = describeLease(leases.find((each) => nameOf(each) === APPLY_LEASE.name));
   return [
@@ -49,5 +47,6 @@ export async function reportUnfinishedApply(
       const names = nodes.filter((node) => key in annotationsOf(node)).map(nameOf);
       return names.length === 0 ? [] : { ...lineOf(message), nodes: names };
     }),
+    ...failure === undefined ? [] : [notChecked('an unfinished run of "batuta apply"', failure)],
   ];
 }
