@@ -72,9 +72,12 @@ function entriesOf(text: string): [name: string, value: unknown][] {
   return named(asTree(only));
 }
 
-function textOf(value: unknown, isYaml: boolean): string {
+function textOf(name: string, value: unknown): string {
   if (typeof value !== "object" || value === null) return String(value ?? "default");
-  return Array.isArray(value) && !isYaml ? value.join(",") || "default" : JSON.stringify(value);
+  if (!Array.isArray(value) || BY_NAME.get(name)?.isMultiline) return JSON.stringify(value);
+  const nested = value.find((item) => typeof item === "object" && item !== null);
+  if (nested) throw invalid(`${name} must list plain values: got ${JSON.stringify(nested)}`);
+  return value.join(",") || "default";
 }
 
 function checkedAnnotation(name: string, setting: Setting, typed: string): [string, string][] {
@@ -94,7 +97,7 @@ function parseSettings(text: string): ApplySettings {
       throw invalid(`"${name}" is no setting; the settings are ${NAMES.toSorted().join(", ")}`);
     }
     if (typed.has(name)) throw invalid(`${name} is set twice`);
-    typed.set(name, textOf(value, BY_NAME.get(name)?.isMultiline === true));
+    typed.set(name, textOf(name, value));
   }
   const timing = (field: keyof typeof TIMINGS): string =>
     typed.get(TIMINGS[field])?.trim().toLowerCase().replace(/^(?:default|none)$/, "") ?? "";

@@ -39,6 +39,9 @@ Deno.test("a mistake names the file and the setting", () => {
     "hooks: [{name: a}]": /hooks /,
     "trial: soon": /trial must be a duration/,
     "skip-probes: [dsn]": /skip-probes has "dsn"/,
+    "exempt-workloads:\n- shop: web":
+      /exempt-workloads must list plain values: got \{"shop":"web"\}/,
+    "skip-probes: [[dns]]": /skip-probes must list plain values/,
     "drain: none\n--drain: basic": /drain is set twice/,
     "- name: shop": /must be one mapping/,
     "a: [": /YAML/,
