@@ -2,6 +2,7 @@
 
 /** Says what a run will do, in its order. @module */
 
+import { isDeepStrictEqual } from "node:util";
 import { listedNames } from "../../lib/base/words.ts";
 import { changedSettings, needsCanaryReboot } from "../../talos/config/effects/settings.ts";
 import { nameSettings } from "../../talos/config/effects/warnings.ts";
@@ -42,10 +43,16 @@ function describeFiles({ nodes, report }: ApplyPlan): string[] {
   const tested = others.flatMap(({ config, text, talosVersion }) =>
     changedSettings(config, text).filter((change) => needsCanaryReboot(change, talosVersion))
   );
+  const reformatted = changed.filter(({ running, wanted }) =>
+    isDeepStrictEqual(running.map(({ value }) => value), wanted.map(({ value }) => value))
+  );
   return [
     `Applies the files to ${
       namesOf(changed)
     }. A canary tests each change first, and is rolled back if it fails.`,
+    ...reformatted.length === 0
+      ? []
+      : [`Only comments or the formatting differ on ${namesOf(reformatted)}.`],
     ...rebooted.length === 0 ? [] : [`[reboot] Drains and reboots ${namesOf(rebooted)} for that.`],
     ...tested.length === 0
       ? []

@@ -23,6 +23,8 @@ Deno.test("unchanged files have no effect, and a comment has one", async () => {
   assert.deepEqual(listEffects(await planOf(BASE), [], {}), []);
   const plan = await planOf(edited((text, path) => path.includes("w1") ? `# a\n${text}` : text));
   assert.match(listEffects(plan, [], {}).join(), /^Applies the files to w1\./);
+  assert.match(listEffects(plan, [], {}).join(), /Only comments or the formatting differ on w1\./);
+  assert.doesNotMatch(listEffects(await planOf(cluster([SYSCTL])), [], {}).join(), /Only comments/);
 });
 
 Deno.test("a change that cannot be checked without the Kubernetes API is not refused", async () => {
