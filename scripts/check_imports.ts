@@ -235,6 +235,7 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
       "balancer/",
       "adapters/kubernetes/",
       "controllers/",
+      "server/config/risks_section.ts",
       "server/sessions/",
       "server/start/engine_status.ts",
       "server/start/kubernetes_access.ts",

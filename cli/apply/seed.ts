@@ -14,6 +14,7 @@ import type { Controller } from "../../lib/cosi/controller.ts";
 import type { ResourceType } from "../../lib/cosi/resource.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { type Content, putResource } from "../../lib/cosi/typed.ts";
+import type { ValueOf } from "../../lib/lang/config/schema.ts";
 import type { ClusterHookStatusSpec } from "../../proto/gen/batuta/hook_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion, ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
@@ -38,6 +39,7 @@ import { SchematicConfiguration } from "../../resources/talos/extensions.ts";
 import { TalosConfig } from "../../resources/talos/talos_session.ts";
 import { setIdOf } from "../../resources/templates/ids.ts";
 import { setSpecOf } from "../../resources/templates/specs.ts";
+import { RISKS } from "../../server/config/risks_section.ts";
 import type { ClusterIdentity } from "../../talos/config/adoption/identity.ts";
 import { formatContract, parseContract } from "../../talos/config/contract.ts";
 import { COMPONENTS, withVersions } from "../../talos/config/kubernetes_components.ts";
@@ -52,8 +54,15 @@ const ROLES = {
   worker: { kind: "Workers", label: LABEL_WORKER_ROLE },
 } as const;
 
-/** The server's defaults. */
-const POLICY = { canaryReboots: true, canaryDrains: true, keepReplicas: true };
+/** The server's defaults for rollouts. Its other keys concern work that a run never does. */
+function defaultPolicy(): Content<typeof RiskPolicy>["spec"] {
+  const { canaryReboots, canaryDrains, keepReplicas } = RISKS.read(
+    {},
+    "risks",
+    () => {},
+  ) as ValueOf<typeof RISKS>;
+  return { canaryReboots, canaryDrains, keepReplicas };
+}
 
 /** What the controllers start from. */
 export interface Seed {
@@ -158,7 +167,7 @@ export async function seedCluster(
     ?.talosVersion ?? "";
   const knownVersions = listRunningVersions(nodes);
   const [kubernetesVersion = ""] = knownVersions;
-  await put(RiskPolicy, RISK_POLICY_ID, { spec: POLICY });
+  await put(RiskPolicy, RISK_POLICY_ID, { spec: defaultPolicy() });
   await put(Cluster, id, {
     spec: { talosVersion, kubernetesVersion },
     annotations: {
