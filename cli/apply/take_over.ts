@@ -66,7 +66,12 @@ async function poll(
   }
 }
 
-async function findFailedProbe(run: Rollout, id: string, due: readonly Probe[]): Promise<string> {
+/** Why the probes of a node do not pass; empty if they do. */
+export async function findFailedProbe(
+  run: Rollout,
+  id: string,
+  due: readonly Probe[],
+): Promise<string> {
   const { state, reader, calls, clock, signal } = run;
   const machine = peekResource(state, ClusterMachine, id);
   let subject: ProbeSubject | undefined;
