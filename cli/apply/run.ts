@@ -33,7 +33,7 @@ import { findInstaller, runsInstaller } from "./versions.ts";
 /** What Ctrl-C does during the rollout. The third ends the run at once. */
 const INTERRUPTS = [
   "Finishing the nodes in flight, and starting no other. Ctrl-C again stops sooner.",
-  "Stopping, and lifting the cordons. Ctrl-C again exits at once.",
+  "Stopping. A node that has not passed with its change stays cordoned. Ctrl-C again exits at once.",
 ];
 
 /** The only API server is back within this many stabilization periods of a control plane. */
