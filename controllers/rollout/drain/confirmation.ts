@@ -71,9 +71,10 @@ export async function gatherConfirmed<F extends DrainFacts>(
       const nodes = atStake.difference(confirmed);
       const siblings = listSiblings(atStake, sampled, facts, cluster)
         .filter(({ node, uid }) => !confirmed.has(node) && !confirmed.has(uid));
-      if (nodes.size + siblings.length === 0) return { ...facts, plan };
       for (const key of [...nodes, ...siblings.map(({ uid }) => uid)]) confirmed.add(key);
-      const pods = await readAgain(source, cluster.listed, nodes, siblings);
+      const pods = nodes.size + siblings.length === 0
+        ? undefined
+        : await readAgain(source, cluster.listed, nodes, siblings);
       if (pods === undefined) {
         const later = await gather(scaled);
         if (isSame(later.requests, facts.requests)) return { ...later, plan };

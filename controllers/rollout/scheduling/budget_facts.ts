@@ -185,6 +185,7 @@ export async function gatherBudgetFacts(
       slotWantedBy: wanted.get(candidate.machine),
     })),
     down: down.map(({ metadata }) => metadata.id),
+    failed: down.filter(isDown).map(({ metadata }) => metadata.id),
     excused: excused.map(({ metadata }) => metadata.id),
     domains: failureDomain === undefined
       ? undefined

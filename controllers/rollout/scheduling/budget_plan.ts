@@ -70,6 +70,8 @@ export interface BudgetFacts extends CheckResults {
   readonly candidates: readonly Candidate[];
   /** The machines that were ready once and are not now. */
   readonly down: readonly string[];
+  /** Those of them that are not merely cordoned since a restore of the server. */
+  readonly failed?: readonly string[];
   /** The machines that are down, and locked or removed. The user continues without them. */
   readonly excused: readonly string[];
   /** The failure domain of each machine that has one; absent if the cluster has no such label. */
@@ -239,7 +241,7 @@ export function findBudgetRefusal(facts: BudgetFacts): Reason | undefined {
 }
 
 function whyOverBudget(candidate: Candidate, ledger: Ledger): Reason | undefined {
-  const { slots, candidateOf, down, excused } = ledger;
+  const { slots, candidateOf, down, failed = down, excused } = ledger;
   const { WaitingForDisruptionBudget, DisruptionBudgetExhausted } = DisruptionReason;
   const isLimited = isGoverned(candidate, ledger);
   const mayHaveToWait = isLimited || candidate.isControlPlane || candidate.leaving !== undefined;
@@ -276,7 +278,7 @@ function whyOverBudget(candidate: Candidate, ledger: Ledger): Reason | undefined
   const earlier = order.slice(0, order.indexOf(candidate.machine)).filter(isOther);
   const hasFailed = (machine: string): boolean => {
     const { step = Step.READY, hasStarted = false } = candidateOf.get(machine) ?? {};
-    const isDownUnasked = step < Step.READY && !hasStarted && down.includes(machine);
+    const isDownUnasked = step < Step.READY && !hasStarted && failed.includes(machine);
     return isDownUnasked || (slots.get(machine)?.wasBroken ?? true);
   };
   if (hasSlot && !unavailable.some(hasFailed) && fits(candidate, earlier, ledger)) {

@@ -48,6 +48,11 @@ const CASES: Readonly<Record<string, readonly [Candidate[], Partial<BudgetFacts>
     { ...admitted(candidate("a"), candidate("b", DRAINED)), down: ["b"] },
     `a b a:${WAITS} b:${WAITS}`,
   ],
+  "continues a drain beside a later slot whose node a restore has found cordoned": [
+    [candidate("a", DRAIN), candidate("b", { ...DRAIN, sinceMs: 1 })],
+    { ...admitted(candidate("a"), candidate("b", DRAINED)), down: ["b"], failed: [] },
+    `a b b:${WAITS}`,
+  ],
   "continues the drain of a removal although the Jobs fail": [
     [candidate("a", { ...DRAIN, ...REMOVAL })],
     { ...admitted(candidate("a", REMOVAL)), ...FAILED_JOB },
