@@ -71,6 +71,12 @@ export interface KillPlan extends ClusterOptions {
 const MAX_RUNS = 40;
 const RETRY_MS = 12_000;
 
+/** A broken release on the only control plane keeps the Lease down, so exit code 3 is final. */
+function hasLostApi({ site: { world, controlPlanes } }: ApplySite): boolean {
+  return !world.hasApi &&
+    controlPlanes.every(({ version, isReachable }) => version === UNHEALTHY && isReachable);
+}
+
 async function runToVerdict(
   user: ApplySite,
   files: Files,
@@ -80,7 +86,7 @@ async function runToVerdict(
     const last = user.start(files);
     last.killAt(points[kills] ?? Infinity, reads?.[kills]);
     await user.ends(last);
-    if (!last.isKilled && last.exitCode !== 3) return { last, kills };
+    if (!last.isKilled && (last.exitCode !== 3 || hasLostApi(user))) return { last, kills };
     user.site.expect("the command gets to a verdict", runs < MAX_RUNS);
     if (last.isKilled) kills++;
     await user.site.pass(last.isKilled ? pauseMs : RETRY_MS);
@@ -112,7 +118,7 @@ export async function runKills(user: ApplySite, plan: KillPlan): Promise<number>
   const files = user.render(...edits);
   if (isBad) limitBadFiles(user, files, original);
   const { last, kills } = await runToVerdict(user, files, plan);
-  await user.ends(last, isBad ? 1 : 0);
+  await user.ends(last, isBad ? 1 : 0, ...kills > 0 && hasLostApi(user) ? [3] : []);
   for (const machine of site.world.machines) {
     const { length } = site.calls.to(machine, "reboot");
     site.expect(`${machine.id} reboots at most ${reboots} times`, length <= reboots);
