@@ -15,7 +15,7 @@ import {
   RebootVerification,
 } from "../../resources/config/config_verification.ts";
 import { ClusterHookStatus, MachineDisruption } from "../../resources/maintenance/disruption.ts";
-import { mapNodes } from "../ctl/adoption/nodes.ts";
+import { mapNodes } from "../ctl/map_nodes.ts";
 import { namesOf } from "./effects.ts";
 import { attempt, waitUntil } from "./ending.ts";
 import { hold } from "./follow.ts";

@@ -8,7 +8,8 @@ import { isMemberAt, type Survey, surveyEtcd } from "../../controllers/safety/et
 import { readVolumes, type ReportedVolume } from "../../talos/volumes.ts";
 import { readPlacementNode } from "../../adapters/kubernetes/placement_objects.ts";
 import { type KubernetesAccess, kubernetesAccessOf } from "../ctl/adoption/kubernetes_client.ts";
-import { type FoundNodes, mapNodes, type ReadNode } from "../ctl/adoption/nodes.ts";
+import { mapNodes } from "../ctl/map_nodes.ts";
+import type { FoundNodes, ReadNode } from "../ctl/adoption/nodes.ts";
 import { tryList } from "../../controllers/safety/presets/detection.ts";
 import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
 import { listedNames } from "../../lib/base/words.ts";

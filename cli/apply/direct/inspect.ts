@@ -13,7 +13,7 @@ import { parseNodeAddress } from "../../../talos/direct.ts";
 import { lacksControlPlanes, type LiveCluster, type LiveNode } from "../../check/live_cluster.ts";
 import { readCluster } from "../../check/run.ts";
 import type { ClusterAccess } from "../../ctl/adoption/access.ts";
-import { mapNodes } from "../../ctl/adoption/nodes.ts";
+import { mapNodes } from "../../ctl/map_nodes.ts";
 import { attempt } from "../ending.ts";
 import type { ApplyNode, Inspection } from "../ports.ts";
 import { type ApiRoutes, createApiRoutes } from "./api_routes.ts";

@@ -6,7 +6,7 @@ import { X509Certificate } from "node:crypto";
 import { type LiveCluster, type LiveNode, NODE_ANSWER_MS } from "../live_cluster.ts";
 import { type CheckLine, lineOfReason, notChecked, orPassed } from "../report.ts";
 import { type KubernetesAccess } from "../../ctl/adoption/kubernetes_client.ts";
-import { mapNodes } from "../../ctl/adoption/nodes.ts";
+import { mapNodes } from "../../ctl/map_nodes.ts";
 import {
   type Expiry,
   expiryFindings,

@@ -19,7 +19,8 @@ import {
   withJoinDocuments,
 } from "../../../talos/config/adoption/join_documents.ts";
 import { readUnreadiness } from "../../../talos/node_facts.ts";
-import { mapNodes, type ReadNode, reconfigure } from "./nodes.ts";
+import { mapNodes } from "../map_nodes.ts";
+import { type ReadNode, reconfigure } from "./nodes.ts";
 import { type AdoptingServer, waitUntil } from "./server.ts";
 
 /** A node, and the join documents that it must have. */

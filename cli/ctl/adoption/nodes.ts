@@ -14,6 +14,7 @@ import { openNode } from "../../../talos/direct.ts";
 import { sendDryRun } from "../../../talos/dry_run.ts";
 import { type NodeFacts, readEtcdHostnames, readNodeFacts } from "../../../talos/node_facts.ts";
 import type { TalosSession } from "../../../talos/session.ts";
+import { mapNodes } from "../map_nodes.ts";
 import type { ClusterAccess } from "./access.ts";
 import { listKubernetesNodes } from "./kubernetes_nodes.ts";
 import type { MachineType } from "../../../talos/config/generate/input.ts";
@@ -38,25 +39,6 @@ interface Wanted {
   readonly addresses: readonly string[];
   readonly hostname?: string;
   readonly nodeId?: string;
-}
-
-const CONCURRENT_NODES = 32;
-
-/** Runs `work` for all nodes, a limited number at a time. */
-export async function mapNodes<T, R>(
-  items: readonly T[],
-  work: (item: T) => Promise<R>,
-): Promise<R[]> {
-  const results: R[] = [];
-  for (let start = 0; start < items.length; start += CONCURRENT_NODES) {
-    // No call may still run when an error is reported.
-    const batch = await Promise.allSettled(items.slice(start, start + CONCURRENT_NODES).map(work));
-    for (const outcome of batch) {
-      if (outcome.status === "rejected") throw outcome.reason;
-      results.push(outcome.value);
-    }
-  }
-  return results;
 }
 
 /** Reads a node directly, or else through an endpoint. Returns the reason if that fails. */

@@ -18,13 +18,8 @@ import { type Finding, planAdoption } from "../../../talos/config/adoption/plan.
 import { parseContract } from "../../../talos/config/contract.ts";
 import { makeJoinConfig } from "../../../talos/config/join_config.ts";
 import { planChanges, refusalOf } from "../plan/change_set.ts";
-import {
-  applyWithoutReboot,
-  checkNodes,
-  type FoundNodes,
-  mapNodes,
-  type ReadNode,
-} from "./nodes.ts";
+import { mapNodes } from "../map_nodes.ts";
+import { applyWithoutReboot, checkNodes, type FoundNodes, type ReadNode } from "./nodes.ts";
 import { describePodAdmin, POD_ADMIN } from "./print.ts";
 import { type Adoption, changesOf, findStoredFiles } from "./resources.ts";
 import type { AdoptingServer, Target } from "./server.ts";

@@ -9,7 +9,7 @@ import { ClusterMoveService, type ClusterMoveSpec } from "../../../proto/gen/bat
 import { LoadBalancerStatus } from "../../../resources/cluster/cluster_endpoint.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { createClient } from "../../../lib/rpc/client.ts";
-import { mapNodes } from "../adoption/nodes.ts";
+import { mapNodes } from "../map_nodes.ts";
 import { type AdoptingServer, waitUntil } from "../adoption/server.ts";
 
 /** A move that has begun. */
