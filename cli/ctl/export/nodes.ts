@@ -13,11 +13,11 @@ import { hostOf } from "../../../talos/config/generate/input.ts";
 import { bundleFromYaml } from "../../../talos/config/secrets/bundle.ts";
 import { readNodeConfig } from "../../../talos/node_facts.ts";
 import { readVolumes } from "../../../talos/volumes.ts";
+import { mapNodes } from "../map_nodes.ts";
 import {
   applyWithoutReboot,
   findNodes,
   hasUnfinishedChange,
-  mapNodes,
   type ReadNode,
   reconfigure,
 } from "../adoption/nodes.ts";

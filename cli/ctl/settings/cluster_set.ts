@@ -3,9 +3,11 @@
 /** `batuta ctl cluster set`. @module */
 
 import { ctl } from "../../../lib/base/shell.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { selectionOf } from "../../../lib/cosi/typed.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
+import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   isDefault,
   isPlainSetting,
@@ -25,7 +27,7 @@ import { clusterChanges, maintenanceChanges, type PolicyOptions } from "./cluste
 import { cniChanges, type CniChoice, readCni } from "./cni.ts";
 import { extensionChanges } from "./extensions.ts";
 import { nodeMetadataChanges, type NodeOptions } from "./node_metadata.ts";
-import { readClusterScope, type Scope, withinSet } from "./scope.ts";
+import { readClusterScope, type Scope, withinSet, withStatuses } from "./scope.ts";
 import { withLinks } from "./live_network.ts";
 import { vipChanges, type VipOptions } from "./vip.ts";
 
@@ -43,27 +45,25 @@ export function controlPlanesOf(cluster: Scope, sets: readonly SetResource[]): S
 
 async function machineChanges(
   state: State,
-  id: string,
+  { metadata, spec }: Resource<typeof Cluster>,
   cni: CniChoice | undefined,
   options: Options,
 ): Promise<Change[]> {
+  const { id } = metadata;
   const { nodeLabel, nodeTaint, extension, vip, set } = options;
   if ((nodeLabel ?? nodeTaint ?? extension ?? vip ?? cni) === undefined) return [];
   const [cluster, sets] = await Promise.all([readClusterScope(state, id), listSets(state, id)]);
   const scope = set === undefined
     ? cluster
     : withinSet(cluster, findSet(sets, id, set).metadata.id);
-  const { metadata, spec } = await readCluster(state, id);
   const facts = { talos: spec.talosVersion, endpoint: settingsOf(metadata).endpoint };
   const groups = cni && await state.list(KubernetesManifestGroup, selectionOf(cluster.labels));
-  const planes = controlPlanesOf(cluster, sets);
-  const members = await Promise.all(
-    planes.members.map((plane) => vip === undefined ? plane : withLinks(state, plane)),
-  );
+  const planes = vip !== undefined && await withStatuses(state, controlPlanesOf(cluster, sets));
+  const members = planes && await Promise.all(planes.members.map((each) => withLinks(state, each)));
   return [
     ...nodeMetadataChanges(scope, options),
-    ...await extensionChanges(state, scope, extension),
-    ...vipChanges({ ...planes, members }, facts, options),
+    ...extension ? await extensionChanges(state, await withStatuses(state, scope), extension) : [],
+    ...planes && members ? vipChanges({ ...planes, members }, facts, options) : [],
     ...cni && groups ? cniChanges(cluster, groups.map((group) => group.metadata), cni) : [],
   ];
 }
@@ -117,11 +117,11 @@ export async function runClusterSet(name: string, typed: Options): Promise<void>
     const id = await getCluster(state, name);
     const cluster = await readCluster(state, id);
     const own = await clusterChanges(state, cluster, options);
-    const changes = [
-      ...own,
-      ...await maintenanceChanges(state, id, options),
-      ...await machineChanges(state, id, cni, options),
-    ];
+    const others = await Promise.all([
+      maintenanceChanges(state, id, options),
+      machineChanges(state, cluster, cni, options),
+    ]);
+    const changes = [...own, ...others.flat()];
     if (changes.length === 0) return console.log("Nothing to change");
     const { controlPlaneEndpoint, contract, updateImages } = options;
     const alwaysAsks = (controlPlaneEndpoint ?? contract ?? updateImages ?? cni) !== undefined;

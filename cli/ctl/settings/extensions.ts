@@ -99,7 +99,7 @@ function inheritedBy(member: Member, lists: readonly List[], depth: number): str
  * narrower lists are edited too, and a new list starts with the extensions that its machines have.
  */
 export function editExtensions(
-  { labels, members }: Scope,
+  { labels, members }: Scope<Member>,
   lists: readonly List[],
   { added, removed }: ExtensionEdits,
 ): Change[] {
@@ -146,7 +146,7 @@ export async function readLists(state: State, cluster: string): Promise<List[]> 
 /** The changes of the option `--extension`, in which `name-` removes an extension. */
 export async function extensionChanges(
   state: State,
-  scope: Scope,
+  scope: Scope<Member>,
   words: readonly string[] | undefined,
 ): Promise<Change[]> {
   const names = extensionNames(readList(words));

@@ -37,9 +37,13 @@ import type { LinkedMachine } from "./live_network.ts";
 const WEIGHT = 900;
 
 /** A machine, and the labels of its MachineSetNode; none if it is in no cluster. */
-export interface Member extends LinkedMachine {
+export interface Placed {
+  readonly metadata: Metadata;
   readonly place: Pairs;
 }
+
+/** Such a machine with its status. */
+export type Member = Placed & LinkedMachine;
 
 /** A config patch and its text. */
 export interface Patch {
@@ -48,16 +52,16 @@ export interface Patch {
 }
 
 /** A cluster, a machine set or one machine. */
-export interface Scope {
+export interface Scope<M extends Placed = Placed> {
   /** The labels that give a patch this scope. */
   readonly labels: Pairs;
-  readonly members: readonly Member[];
+  readonly members: readonly M[];
   /** Those of the whole cluster, and those that follow a single machine into any cluster. */
   readonly patches: readonly Patch[];
 }
 
 /** Whether a resource with these labels applies to a machine. */
-export function selects(labels: Pairs, { metadata: { id }, place }: Member): boolean {
+export function selects(labels: Pairs, { metadata: { id }, place }: Placed): boolean {
   const machine = labels[LABEL_MACHINE] ?? labels[LABEL_CLUSTER_MACHINE];
   if (machine !== undefined) return machine.toLowerCase() === id;
   return [undefined, place[LABEL_MACHINE_SET]].includes(labels[LABEL_MACHINE_SET]);
@@ -87,30 +91,38 @@ export function unlessDenied(error: unknown): undefined {
 /** Reads the scope of a whole cluster. */
 export async function readClusterScope(state: State, cluster: string): Promise<Scope> {
   const labels = { [LABEL_CLUSTER]: cluster };
-  const [nodes, machines, patches] = await Promise.all([
+  const [nodes, patches] = await Promise.all([
     findResources(state, MachineSetNode, selectionOf(labels)),
-    findResources(state, MachineStatus, selectionOf(labels)),
     readPatches(state, labels),
   ]);
+  const members = nodes.map(({ metadata }) => ({ metadata, place: metadata.labels }));
+  return { labels, members, patches };
+}
+
+/** Adds the statuses, which are large, to the members of a cluster or a machine set. */
+export async function withStatuses(state: State, scope: Scope): Promise<Scope<Member>> {
+  const machines = await findResources(state, MachineStatus, selectionOf(scope.labels));
   const labelled = new Map(machines.map((machine) => [machine.metadata.id, machine]));
   // The status of a new member gets the label a moment later.
-  const found = await Promise.all(nodes.map(async ({ metadata: { id, labels: place } }) => {
+  const found = await Promise.all(scope.members.map(async ({ metadata: { id }, place }) => {
     const machine = labelled.get(id) ??
       await findResource(state, MachineStatus, id).catch(unlessDenied);
     return machine === undefined ? [] : [{ ...machine, place }];
   }));
-  const members = found.flat();
-  return { labels, members, patches };
+  return { ...scope, members: found.flat() };
 }
 
 /** Narrows the scope of a cluster to a machine set. */
-export function withinSet(cluster: Scope, set: string): Scope {
+export function withinSet<M extends Placed>(cluster: Scope<M>, set: string): Scope<M> {
   const labels = { ...cluster.labels, [LABEL_MACHINE_SET]: set };
   return { ...cluster, labels, members: cluster.members.filter((each) => selects(labels, each)) };
 }
 
 /** Reads the scope of a machine: within its cluster if it has one, so that an export has its patches. */
-export async function readMachineScope(state: State, word: string): Promise<[Scope, Member]> {
+export async function readMachineScope(
+  state: State,
+  word: string,
+): Promise<[Scope<Member>, Member]> {
   const id = await resolveMachine(state, word);
   const anywhere = { [LABEL_MACHINE]: id };
   const [status, node, patches] = await Promise.all([

@@ -49,11 +49,11 @@ function patchOf(id: string, labels: Pairs, text: string): Patch {
   return { metadata: { ...newMetadata(ConfigPatch, id), labels }, text };
 }
 
-function machineScope(...patches: Patch[]): Scope {
+function machineScope(...patches: Patch[]): Scope<Member> {
   return { labels: OF_MACHINE, members: [WORKER], patches };
 }
 
-function clusterScope(...patches: Patch[]): Scope {
+function clusterScope(...patches: Patch[]): Scope<Member> {
   return { labels: OF_CLUSTER, members: [WORKER, PLANE], patches };
 }
 
@@ -250,7 +250,7 @@ function listOf(id: string, labels: Pairs, ...extensions: string[]): List {
 }
 
 Deno.test("an extension reaches every machine of the scope, which keeps its others", () => {
-  const add = (scope: Scope, ...lists: List[]) =>
+  const add = (scope: Scope<Member>, ...lists: List[]) =>
     written(editExtensions(scope, lists, { added: ["siderolabs/zfs"], removed: [] }));
   deepStrictEqual(add(clusterScope(), listOf("own", OF_WORKERS, "btrfs")), {
     "schematic-c": ["siderolabs/i915", "siderolabs/zfs"],

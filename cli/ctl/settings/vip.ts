@@ -10,7 +10,7 @@ import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { LABEL_CLUSTER, LABEL_CLUSTER_MACHINE } from "../../../resources/labels.ts";
 import { chooseInterface, isNone, readAddress } from "./addresses.ts";
 import type { LinkedMachine } from "./live_network.ts";
-import { findOwnPatch, patchText, type Scope, writePatch } from "./scope.ts";
+import { findOwnPatch, type Member, patchText, type Scope, writePatch } from "./scope.ts";
 
 /** The options `--vip` and `--interface`. */
 export interface VipOptions {
@@ -70,7 +70,7 @@ export function vipOf(planes: Scope): string | undefined {
  * @param endpoint The endpoint that the nodes use now. They need it until their rollout has ended.
  */
 export function vipChanges(
-  planes: Scope,
+  planes: Scope<Member>,
   { talos, endpoint = "" }: { readonly talos: string; readonly endpoint: string | undefined },
   options: VipOptions,
 ): Change[] {

@@ -3,10 +3,10 @@
 // Limits what each reading command sends over the network, so that it is fast from far away and in
 // a large fleet. A new command has the default limits.
 
-import { deepStrictEqual, ok } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, ok } from "node:assert/strict";
 import { ACTIONS, listLeaves, printsData } from "../../../cli/ctl/testing.ts";
 import type { Channel } from "../../../lib/rpc/client.ts";
-import { startFixture } from "../world/fixture.ts";
+import { type Fixture, startFixture } from "../world/fixture.ts";
 import { runCtl } from "./ctl.ts";
 import { measure, prepareFleet } from "./measured_commands.ts";
 import { copyFleet } from "./stored_fleet.ts";
@@ -163,4 +163,28 @@ Deno.test("a command that waits after its write keeps its connection", async () 
     "--wait",
   ], 60_000);
   deepStrictEqual({ outcome, connections }, { outcome: "succeeded", connections: 1 }, output);
+});
+
+async function measureDryRun({ site, world }: Fixture, line: string) {
+  const { services } = await site.user.client.connect();
+  const server = { services, clock: world.clock, step: () => site.step() };
+  // The first run loads the command's modules.
+  await measure(server, `${line} --dry-run`, {});
+  const result = await measure(server, `${line} --dry-run`, {});
+  deepStrictEqual(result.outcome, "succeeded", result.output);
+  return result;
+}
+
+Deno.test("a rolling reboot needs no round trip for each machine", async () => {
+  await using fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 0 });
+  const { traffic } = await measureDryRun(fixture, "cluster reboot one");
+  // The cluster, its members, their names, the plan of each, and the plan of all.
+  ok(traffic.rounds.length <= 5, String(traffic));
+});
+
+Deno.test("a node label for a cluster needs no status of a machine", async () => {
+  await using fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 0 });
+  const { traffic } = await measureDryRun(fixture, "cluster set one --node-label rack=a");
+  ok(traffic.rounds.length <= 4, String(traffic));
+  doesNotMatch(String(traffic), /MachineStatuses/);
 });
