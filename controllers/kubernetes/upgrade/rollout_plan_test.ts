@@ -79,6 +79,13 @@ Deno.test("advanceRollout() fails a step after five minutes, and undoes it for a
   strictEqual(advance({ wanted: "1.35.9" }, failed).step?.to, "1.34.1");
 });
 
+Deno.test("a control plane that gets a further change during its step has five minutes for it", () => {
+  const running = advance({}, advance({}));
+  const members = [{ ...PLANE, isSettling: true, changedMs: 200_000 }];
+  strictEqual(advance({ members, nowMs: 400_000 }, running).error, "");
+  match(advance({ members, nowMs: 501_000 }, running).error, /kube-apiserver on a is not healthy/);
+});
+
 Deno.test("advanceRollout() upgrades the control planes and workers of a cluster without a CNI", () => {
   const member: Member = {
     ...PLANE,

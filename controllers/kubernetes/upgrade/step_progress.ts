@@ -165,7 +165,9 @@ function followApplied(
   if (isParallel(step) && apiError !== undefined) {
     return { member, kind: "blocked", text: apiError };
   }
-  const appliedMs = isParallel(step) ? Math.max(member.changedMs, step.appliedMs) : step.appliedMs;
+  // A patch may follow the step on its machine, and then begins another health gate.
+  const isOwnTime = isParallel(step) || member.isSettling;
+  const appliedMs = Math.max(step.appliedMs, isOwnTime ? member.changedMs : 0);
   const waitedMs = countedMs({ nowMs, listening }, appliedMs, rollout.error !== "");
   if (waitedMs < STEP_MS) return { member, kind: "progress", text: lack };
   const components = componentsOfStep(step);
