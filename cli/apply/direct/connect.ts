@@ -31,6 +31,7 @@ import type { TalosTarget } from "../../../talos/target.ts";
 import { withTryModeOrdering } from "../../../talos/try_mode_order.ts";
 import type { ClusterAccess } from "../../ctl/adoption/access.ts";
 import type { ApplyNode, Connection } from "../ports.ts";
+import { withNewConnections } from "./after_try_mode.ts";
 import type { ApiRoutes } from "./api_routes.ts";
 import { type DirectSessions, followNodes } from "./links.ts";
 
@@ -80,7 +81,12 @@ export async function connect(
   const { api, watches, manifests, check } = openKubernetesAccess({ cleanup }, state, net);
   const balancers = createBalancers({ net: { ...net, listen: listenToNobody }, clock, log, check });
   cleanup.defer(() => balancers.close());
-  const talos = withBootChecks(withoutSecretsInErrors(createTalosApi(sessions)), sessions);
+  const direct = withNewConnections(createTalosApi(sessions), (target) => {
+    const session = sessions.openDedicated(target);
+    const calls = createTalosApi({ ...sessions, open: () => session });
+    return { ...calls, [Symbol.dispose]: () => session.channel.close() };
+  });
+  const talos = withBootChecks(withoutSecretsInErrors(direct), sessions);
   return {
     state,
     adapters: {
