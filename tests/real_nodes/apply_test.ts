@@ -20,8 +20,12 @@ import { type ServerlessCluster, startServerlessCluster } from "./serverless_clu
 import { report, requireRequests, runSteps, type Step } from "./steps.ts";
 import type { Trial } from "./trials.ts";
 
-/** A patch may not have a key, whereas a file has all of them. `check` names their change. */
-const WORDS_OF_CHECK: Readonly<Record<string, RegExp>> = { "encryption-key": /secretbox/i };
+/** The findings that `check` words differently from a server's plan. */
+const WORDS_OF_CHECK: Readonly<Record<string, RegExp>> = {
+  // A patch may not have a key, whereas a file has all of them.
+  "encryption-key": /secretbox/i,
+  "kubeprism-port": /SERIOUS.*7445/,
+};
 
 function editOf({ patch, scope = "workers" }: Patch): Edit {
   return (text, machine) => {
@@ -36,7 +40,7 @@ function editOf({ patch, scope = "workers" }: Patch): Edit {
   };
 }
 
-/** The plan refuses the files, or the run stops and restores each machine that it has reached. */
+/** The plan refuses the files, or the run stops and restores the machine that has failed. */
 function harmfulStep(trial: Trial): Step<ServerlessCluster> {
   return {
     name: trial.name,
@@ -64,7 +68,11 @@ function harmfulStep(trial: Trial): Step<ServerlessCluster> {
       match(output, trial.failure ?? /./);
       const { reaches = 1 } = trial;
       ok(reached.size <= (typeof reaches === "number" ? reaches : WORKERS.length), output);
-      ok(site.machines.every(({ config }, at) => config === before[at]), output);
+      // As under a server, the machines that had passed keep the change.
+      const changed = site.machines.filter(({ config }, at) => config !== before[at]);
+      const [named = ""] = /^These nodes keep their new files:.*/m.exec(output) ?? [];
+      strictEqual(changed.length, reached.size - 1, output);
+      ok(changed.every((each) => named.includes(each.view().hostname)), output);
       // The user is told to restart the pods that were created under the change.
       for (const [, words = ""] of output.matchAll(/kubectl (.*\bdelete pod.*)/g)) {
         await kubectl([...words.trim().split(" "), "--ignore-not-found"]);
