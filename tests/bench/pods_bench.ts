@@ -11,13 +11,15 @@
  * @module
  */
 
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
 import { systemClock } from "../../lib/base/clock.ts";
 import { MachineDisruptionSpec_Step as Step } from "../../proto/gen/batuta/disruption_pb.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
-import { ctl } from "../support/server_process.ts";
+import { BATUTA, type Program } from "../support/program.ts";
 import { cpuMs, idleShare, residentKib, sized } from "./figures.ts";
 import { untilAll } from "./fleet_client.ts";
-import type { Release } from "./fleet_launcher.ts";
+import { BASELINE, type Release } from "./fleet_launcher.ts";
 import { secondsSince } from "./fleet_site.ts";
 import { startProgram } from "./line_process.ts";
 import { measureCheck } from "./pods_check.ts";
@@ -76,11 +78,13 @@ async function measure(program: string, release: Release, pods: number): Promise
     }
     return drained.size >= 2;
   };
+  // The current CLI does not work with an earlier server.
+  const [client, ...leading]: Program = release === "baseline" && BASELINE ? [BASELINE] : BATUTA;
   const timePlan = async (...args: string[]): Promise<number> => {
     const startMs = performance.now();
-    const [code, plan] = await ctl(server, "cluster", ...args);
-    if (code !== 0) throw new Error(`"cluster ${args[0]}" has failed: ${plan}`);
-    console.error(plan);
+    const endpoint = `--endpoint=http://127.0.0.1:${server.apiPort}`;
+    const command = [...leading, "ctl", "cluster", ...args, endpoint];
+    console.error((await promisify(execFile)(client, command)).stdout);
     return secondsSince(startMs);
   };
   const startMs = performance.now();
