@@ -238,7 +238,11 @@ async function checkBudget(
   { ports, reader, signal }: FinalCheckContext,
 ): Promise<Reason | undefined> {
   const own = { metadata, spec: { ...spec, step: Step.DRAIN, isBroken: false, hasStarted: false } };
-  const inputs = { ...await readInputs(BUDGET_INPUTS, cluster, reader), disruptions: [own] };
+  const stored = await readInputs(BUDGET_INPUTS, cluster, reader);
+  const holders = new Set(stored.current?.spec.grants.map(({ machine }) => machine));
+  holders.delete(metadata.id);
+  const others = stored.disruptions.filter((other) => holders.has(other.metadata.id));
+  const inputs = { ...stored, disruptions: [own, ...others] };
   return findBudgetRefusal(await gatherBudgetFacts(ports, cluster, inputs, reader, signal));
 }
 

@@ -8,7 +8,11 @@ import {
 import { HealthGateFailureSpec_Evidence as Evidence } from "../../../proto/gen/batuta/incident_pb.ts";
 import { EtcdRecoveryStatusSpec_Phase as Phase } from "../../../proto/gen/batuta/recovery_pb.ts";
 import { createWorld, type World } from "./testing_world.ts";
-import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import {
+  ClusterDisruptions,
+  DisruptionRequest,
+  MachineDisruption,
+} from "../../../resources/maintenance/disruption.ts";
 import { type FinalCheck, runFinalCheck } from "./final_check.ts";
 import type { SpecInit } from "../../../lib/cosi/testing.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
@@ -94,6 +98,11 @@ const CHANGES = {
       [ANNOTATION_NOT_READY_REASON]: "",
       [ANNOTATION_WAS_READY]: "",
     }),
+  otherHasLaterSlot: (w, id) => {
+    w.put(ClusterDisruptions, "c", { grants: [{ machine: id }, { machine: "x" }] });
+    w.put(MachineDisruption, "x", { step: Step.DRAIN });
+  },
+  otherStarted: (w) => w.put(MachineDisruption, "x", { hasStarted: true }),
   otherSilent: (w) =>
     w.put(ClusterMachineStatus, "x", { ready: true, silentSince: {} }, {
       [ANNOTATION_WAS_READY]: "",
@@ -170,6 +179,9 @@ const CASES: readonly (readonly [keyof typeof INTENTS, Changes, string?])[] = [
   ["reboot", ["noApi"], "CordonUnknown"],
   ["reboot", ["otherUnobserved"], "WaitingForReconnect"],
   ["reboot", ["otherSilent"], BUDGET],
+  ["reboot", ["otherHasLaterSlot"]],
+  ["reboot", ["otherHasLaterSlot", "otherDown"], "WaitingForDisruptionBudget"],
+  ["reboot", ["otherHasLaterSlot", "otherDown", "otherStarted"]],
   ["reboot", ["otherDown", "otherLocked"]],
   ["reboot", ["otherDown", "unready"], BUDGET],
   ["reboot", ["otherDown", "lasting"], BUDGET],

@@ -233,11 +233,12 @@ interface Ledger extends BudgetFacts {
   readonly candidateOf: ReadonlyMap<string, Candidate>;
 }
 
-/** Why the only candidate, which has its slot, no longer fits the budget. */
+/** Why the first candidate, which has its slot, no longer fits the budget. The others hold slots. */
 export function findBudgetRefusal(facts: BudgetFacts): Reason | undefined {
   const [candidate] = facts.candidates;
   const slots = new Map(facts.current?.grants.map((slot) => [slot.machine, slot]));
-  return candidate && whyOverBudget(candidate, { ...facts, slots, candidateOf: new Map() });
+  const candidateOf = new Map(facts.candidates.map((each) => [each.machine, each]));
+  return candidate && whyOverBudget(candidate, { ...facts, slots, candidateOf });
 }
 
 function whyOverBudget(candidate: Candidate, ledger: Ledger): Reason | undefined {
