@@ -188,7 +188,9 @@ export function planClusterMachineStatus(
     // A machine that is about to reboot with its configuration does not run it yet.
     applied.spec.preRebootBootId === "";
   // The configuration status is deleted first, at the end of a removal.
-  const removalStep = applied ? applied.spec.removal?.step : current?.spec.removalStep;
+  const lastStep = current?.spec.removalStep;
+  const finalStep = lastStep === RemovalStep.RESET ? RemovalStep.END : lastStep;
+  const removalStep = applied ? applied.spec.removal?.step : finalStep;
   const nodename = identity?.spec.nodename ?? "";
   return {
     kind: "write",

@@ -212,7 +212,7 @@ Deno.test("planClusterMachineStatus() publishes the removal step until the machi
   const applied = fakeResource(ClusterMachineConfigStatus, "m", { removal: { step } });
   const current = fakeResource(ClusterMachineStatus, "m", { removalStep: step });
   strictEqual(stepOf("tearingDown", { applied }), step);
-  strictEqual(stepOf("tearingDown", { applied: undefined, current }), step);
+  strictEqual(stepOf("tearingDown", { applied: undefined, current }), RemovalStep.END);
   strictEqual(stepOf("running", { applied: undefined, current }), undefined);
 });
 
