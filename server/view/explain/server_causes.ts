@@ -8,6 +8,7 @@ import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
+import { OperationReason } from "../../../resources/reasons/operation.ts";
 import { ServerReason } from "../../../resources/reasons/server.ts";
 import { ServerFault } from "../../../resources/system/server.ts";
 import type { Cause, Finding } from "./explanation.ts";
@@ -20,6 +21,7 @@ const FOLLOWS_CLOCK_SKEW = codesOf(
   ClusterReason.KubernetesAPINotReady,
   MachineReason.MachineUnhealthy,
   MachineReason.TalosAPIUnreachable,
+  OperationReason.CARotationInProgress,
   ServerReason.ServerCertificateExpired,
 );
 

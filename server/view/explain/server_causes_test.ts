@@ -75,6 +75,12 @@ Deno.test("a wrong clock explains unhealthy machines, and nobody is told to rebo
   ok(remedies.every(({ loss }) => loss === "none"));
 });
 
+Deno.test("a wrong clock explains a CA rotation whose certificates a machine rejects", async () => {
+  const cluster = withFault(new StagedCluster(), "ServerClockSkew")
+    .wait(storedReason("CARotationInProgress", "does not accept the new CA yet"), "cp-1");
+  deepStrictEqual(await causesOf(cluster), ["ServerClockSkew"]);
+});
+
 Deno.test("a Talos API that is silent is checked before any reboot, also without a quorum", async () => {
   const noQuorum = { "cp-1": "unhealthy", "cp-2": "disconnected" } as const;
   for (const [others, code] of [[{}, "MachineUnhealthy"], [noQuorum, "EtcdQuorumLost"]] as const) {
