@@ -14,6 +14,7 @@ import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade
 import { idsIn, type Machine } from "../world/machine.ts";
 import { SET_SIZE } from "../world/profile.ts";
 import { CLUSTER } from "../world/world.ts";
+import { correctClock } from "./clock_skew.ts";
 import type { Hold } from "./holds.ts";
 import type { Site } from "./site.ts";
 
@@ -133,7 +134,10 @@ async function fixLoggedError(
 }
 
 const MANUAL_STEPS: Readonly<Record<ManualStep, Step>> = {
-  manual: fixLoggedError,
+  manual: (site, reading) =>
+    reading.problem.code === "ServerClockSkew"
+      ? correctClock(site.world)
+      : fixLoggedError(site, reading),
   restoreNetwork: decline,
   powerOn,
   powerCycle,

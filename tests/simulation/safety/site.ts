@@ -16,6 +16,7 @@ import { Client } from "../server/client.ts";
 import { LOST, type Server } from "../server/server.ts";
 import { MINUTE_MS, RolloutSite } from "../world/site.ts";
 import { STEP_MS, type World } from "../world/world.ts";
+import { observeClock } from "./clock_skew.ts";
 import { Ledger } from "./ledger.ts";
 import { Membership } from "./membership.ts";
 import { Oracle } from "./oracle.ts";
@@ -68,8 +69,10 @@ export class Site implements AsyncDisposable {
     base.extraControllers = [
       ...base.extraControllers,
       ...NODE_AUDIT_CONTROLLERS,
+      "system.ServerFault",
       ...world.profile.hasProvider ? PROVIDER_CONTROLLERS : [],
     ];
+    base.extraAdapters = () => ({ observeFaults: ({ signal }) => observeClock(world, signal) });
     base.onStep.push(() => {
       this.user.observe();
       for (const call of this.isFaultless ? base.callsForPerson : []) this.judgeCall(call);

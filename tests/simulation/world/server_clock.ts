@@ -23,7 +23,12 @@ export class ServerClock implements Clock {
   jumpMs = (): number =>
     this.#real.nowMs() - this.#lastJump.realMs < CONFIRM_MS ? this.#lastJump.ms : 0;
 
-  /** Sets the time ahead. Jumps add up until they are confirmed. */
+  /** How far it is ahead of the real time. */
+  get offsetMs(): number {
+    return this.#offsetMs;
+  }
+
+  /** Changes the time. Jumps add up until they are confirmed. */
   jump(ms: number): void {
     this.#lastJump = { ms: this.jumpMs() + ms, realMs: this.#real.nowMs() };
     this.#offsetMs += ms;
