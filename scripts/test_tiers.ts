@@ -51,7 +51,7 @@ export function describeTestFile(path: string, source: string): TestFile {
     locks: values("lock"),
     parts: Number(parts),
     isRandomized,
-    hasMoreInFull: isRandomized || /\/full_tier\.ts"|\bfullDrill\b/.test(source),
+    hasMoreInFull: isRandomized || /\/full_tier\.ts"|\bfull(?:Drill|Scenario)\b/.test(source),
   };
 }
 

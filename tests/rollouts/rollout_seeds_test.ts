@@ -5,11 +5,13 @@ import { simulateBadChange } from "../simulation/rollouts/patch_seeds.ts";
 import { simulateSeeds } from "../simulation/simulate.ts";
 import { fullTest } from "../support/full_tier.ts";
 
-Deno.test("no set has too many machines down in a rollout, whenever the server is killed", () =>
-  simulateSeeds("rollout", 1, 5));
+fullTest(
+  "no set has too many machines down in a rollout, whenever the server is killed",
+  () => simulateSeeds("rollout", 1, 5),
+);
 
 Deno.test("a bad change reaches no more machines than a set allows, and its revert heals them", () =>
-  simulateSeeds("bad-change", 2, 8));
+  simulateSeeds("bad-change", 1, 8));
 
 fullTest("the simulation detects a health gate that relies on Talos's readiness", async () => {
   const found: string[] = [];

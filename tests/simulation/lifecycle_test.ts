@@ -7,6 +7,7 @@ import { nextTick } from "../../lib/base/tick.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { parseContract } from "../../talos/config/contract.ts";
 import { generateBundle } from "../../talos/config/secrets/bundle.ts";
+import { fullTest } from "../support/full_tier.ts";
 import { simulateClusters } from "./clusters/life.ts";
 import { MembershipOracle } from "./clusters/oracle.ts";
 import { NO_ANSWER } from "./server/network.ts";
@@ -22,7 +23,7 @@ async function onBusyHost<T>(run: () => Promise<T>): Promise<T> {
   return await run().finally(() => Reflect.deleteProperty(performance, "now"));
 }
 
-Deno.test("the cluster simulation repeats for a seed, also on a busy host", async () => {
+fullTest("the cluster simulation repeats for a seed, also on a busy host", async () => {
   const run = () => simulateClusters(3, 20);
   deepStrictEqual(await run(), await onBusyHost(run));
 });
@@ -79,7 +80,7 @@ Deno.test("statuses match the machines under random faults and server restarts",
   simulateSeeds("statuses", 1, 3));
 
 Deno.test("etcd is restored with the expected data although the server crashes at any step", () =>
-  simulateSeeds("restore", 2, 5));
+  simulateSeeds("restore", 1, 5));
 
 Deno.test("the server and the machines trust each other throughout the rotation of both CAs", () =>
   simulateSeeds("rotation", 1, 2));

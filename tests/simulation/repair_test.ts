@@ -5,6 +5,7 @@ import { ServerReason } from "../../resources/reasons/server.ts";
 import { ServerFault } from "../../resources/system/server.ts";
 import { peekResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { ClusterRepairStatus } from "../../resources/maintenance/cluster_repair_status.ts";
+import { repetitions } from "../support/full_tier.ts";
 import { createCluster } from "./safety/cluster.ts";
 import { waitUntil } from "./safety/commands.ts";
 import type { Machine } from "./world/machine.ts";
@@ -36,7 +37,7 @@ function listRepairs({ world }: Site): string[] {
   return events.map(({ what }) => what);
 }
 
-for (const [seed, minutes] of [[1, 5], [2, 5], [3, 2.5]] as const) {
+for (const [seed, minutes] of repetitions([[1, 5], [2, 5], [3, 2.5]] as const)) {
   Deno.test(`auto-repair leaves a machine alone whose tunnel returns (seed ${seed})`, async () => {
     const { site, worker } = await startWithRepair(seed);
     await using _ = site;

@@ -14,7 +14,7 @@ fullTest("simulateSafety() repeats a run exactly by its seed", async () => {
 });
 
 Deno.test("no operation endangers data or the quorum, and each ends once the faults stop", () =>
-  simulateSeeds("safety", 4, 20));
+  simulateSeeds("safety", 2, 20));
 
 Deno.test("the user repairs a failing Job before a retry only if the rollback names a health check", async () => {
   await using site = new Site(1);

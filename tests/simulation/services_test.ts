@@ -2,12 +2,13 @@
 // @tier quick
 
 import { deepStrictEqual } from "node:assert/strict";
+import { fullTest } from "../support/full_tier.ts";
 import { simulateServices } from "./services/history.ts";
 import { simulateSeeds } from "./simulate.ts";
 
-Deno.test("simulateServices() repeats a run exactly by its seed", async () => {
+fullTest("simulateServices() repeats a run exactly by its seed", async () => {
   deepStrictEqual(await simulateServices(4711), await simulateServices(4711));
 });
 
 Deno.test("a green run leaves no work undone, and a repeated rolling update stays within serial", () =>
-  simulateSeeds("services", 10, 60));
+  simulateSeeds("services", 4, 60));

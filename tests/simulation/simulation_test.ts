@@ -2,6 +2,7 @@
 // @tier quick
 
 import { deepStrictEqual, ok } from "node:assert/strict";
+import { fullTest } from "../support/full_tier.ts";
 import { simulateRollout } from "./rollouts/patch_seeds.ts";
 import { simulateSeeds } from "./simulate.ts";
 import { simulate } from "./simulation.ts";
@@ -14,9 +15,9 @@ Deno.test("simulate() repeats a run exactly by its seed", async () => {
 });
 
 Deno.test("the engine converges after any sequence of changes, faults and crashes", () =>
-  simulateSeeds("engine", 6, 20));
+  simulateSeeds("engine", 3, 20));
 
-Deno.test("simulateRollout() repeats a run exactly by its seed", async () => {
+fullTest("simulateRollout() repeats a run exactly by its seed", async () => {
   const first = await simulateRollout(4711, 60);
   deepStrictEqual(await simulateRollout(4711, 60), first);
 });

@@ -2,4 +2,4 @@
 
 import { simulateSeeds } from "../simulate.ts";
 
-Deno.test("apply survives kills at random calls", () => simulateSeeds("apply", 2, 36));
+Deno.test("apply survives kills at random calls", () => simulateSeeds("apply", 1, 36));

@@ -4,11 +4,12 @@
 
 import { deepStrictEqual, doesNotMatch, match } from "node:assert/strict";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { repetitions } from "../../support/full_tier.ts";
 import { scenario } from "../rollouts/scenario.ts";
 
 const COMMANDS = ["template sync -f FILE --allow-wipe", "delete machinesetnode ID"];
 
-for (const command of COMMANDS) {
+for (const command of repetitions(COMMANDS)) {
   scenario(`"${command}" reports that its removal was canceled`, async (fixture) => {
     const { site, world } = fixture;
     const { id } = fixture.machine("worker-1");

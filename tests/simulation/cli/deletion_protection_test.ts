@@ -11,6 +11,7 @@ import { Link } from "../../../resources/link/link.ts";
 import { Machine, MachineClass } from "../../../resources/machine/machine.ts";
 import { AUTOSCALER_PREFIX } from "../../../resources/provider/autoscaling.ts";
 import { deleteChange } from "../../../cli/ctl/plan/change_set.ts";
+import { fullTest } from "../../support/full_tier.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { labelsOf } from "../world/world.ts";
 import { allowWipes, expectHold, send, WORKERS } from "./protected_cluster.ts";
@@ -97,7 +98,7 @@ Deno.test("a removal with a plan empties a set without a further approval", asyn
   await untilWiped();
 });
 
-Deno.test("the autoscaler empties a set without an approval", async () => {
+fullTest("the autoscaler empties a set without an approval", async () => {
   await using fixture = await start();
   const { user } = fixture.site;
   await user.put(MachineClass, "any", { spec: { matchLabels: ["!none"] } });
@@ -116,7 +117,7 @@ Deno.test("the autoscaler empties a set without an approval", async () => {
   await untilWiped();
 });
 
-Deno.test("auto-repair replaces the only machine of a set without an approval", async () => {
+fullTest("auto-repair replaces the only machine of a set without an approval", async () => {
   await using fixture = await startFixture({ workers: 1, spares: 1 });
   const { site } = fixture;
   site.extraControllers = [...site.extraControllers, "repair."];

@@ -2,6 +2,7 @@
 
 import { doesNotMatch, match, ok } from "node:assert/strict";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { fullTest } from "../../support/full_tier.ts";
 import { startWithSpares } from "../lifecycle/new_clusters.ts";
 import { expectOutput } from "../rollouts/scenario.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
@@ -57,7 +58,7 @@ Deno.test("a new cluster is not called ready while no CoreDNS pod starts", async
   doesNotMatch(await fixture.ctl("explain two"), /CoreDNS/);
 });
 
-Deno.test("a new cluster is ready once a slow CoreDNS pod has started", async () => {
+fullTest("a new cluster is ready once a slow CoreDNS pod has started", async () => {
   await using fixture = await startWithDnsStatus();
   const { site, world } = fixture;
   let startsMs = Infinity;

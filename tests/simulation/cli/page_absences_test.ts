@@ -12,6 +12,7 @@ import { undoProposal } from "../../../ui/app/changes/undo_proposal.ts";
 import { listClusterProblems, withProblem } from "../../../ui/app/cluster/health.ts";
 import { shownPhaseOf } from "../../../ui/app/progress/phases.ts";
 import { statusWordOf } from "../../../ui/core/fleet/row.ts";
+import { fullTest } from "../../support/full_tier.ts";
 import { startFixture } from "../world/fixture.ts";
 import { CLUSTER } from "../world/world.ts";
 import {
@@ -27,32 +28,35 @@ import {
 
 const SMALL = { controlPlanes: 1, workers: 2, spares: 0 };
 
-Deno.test("a deletion is blocked by a machine that is off, on its card and in the lists", async () => {
-  await using fixture = await startFixture(SMALL);
-  await fixture.ctl("cluster set one --deletion-protection off");
-  fixture.powerOff("worker-1");
-  await fixture.wait(2);
-  for (const { id } of fixture.world.machines) fixture.losses.erasable.add(id);
-  fixture.losses.acceptsDataLoss = fixture.losses.acceptsOutage = true;
-  await fixture.ctl("cluster delete one --no-wait");
-  await fixture.wait(4);
-  const card = await untilCard(fixture, /^Deleting the cluster is blocked: .* is not connected/);
-  const machine = card.machines.find(({ name }) => name === "worker-1");
-  ok(machine);
-  strictEqual(shownPhaseOf(card, machine), "blocked");
-  match(machine.text, /must be reset and is not connected/);
-  const row = (await readRows(fixture)).find(({ name }) => name === "worker-1");
-  strictEqual(row && statusWordOf(row), "disconnected");
-  strictEqual(row?.isRemovalCancelable, false);
-  const { action, loses } = card.obstacle?.remedies[0] ?? {};
-  deepStrictEqual([action, loses], ["powerOn", "/var on worker-1, which the removal then wipes"]);
-  const problems = listClusterProblems(await readProblems(fixture), CLUSTER);
-  const { tone, word } = withProblem({ tone: "changing", word: "removing", text: "" }, problems);
-  deepStrictEqual([tone, word], ["attention", "removal blocked"]);
-  deepStrictEqual(card.actions.map(({ label }) => label), ["Release worker-1"]);
-  await confirm(fixture, await previewButton(fixture, card, "Release worker-1"));
-  await fixture.site.until("the cluster is gone", () => fixture.site.list(Cluster).length === 0);
-});
+fullTest(
+  "a deletion is blocked by a machine that is off, on its card and in the lists",
+  async () => {
+    await using fixture = await startFixture(SMALL);
+    await fixture.ctl("cluster set one --deletion-protection off");
+    fixture.powerOff("worker-1");
+    await fixture.wait(2);
+    for (const { id } of fixture.world.machines) fixture.losses.erasable.add(id);
+    fixture.losses.acceptsDataLoss = fixture.losses.acceptsOutage = true;
+    await fixture.ctl("cluster delete one --no-wait");
+    await fixture.wait(4);
+    const card = await untilCard(fixture, /^Deleting the cluster is blocked: .* is not connected/);
+    const machine = card.machines.find(({ name }) => name === "worker-1");
+    ok(machine);
+    strictEqual(shownPhaseOf(card, machine), "blocked");
+    match(machine.text, /must be reset and is not connected/);
+    const row = (await readRows(fixture)).find(({ name }) => name === "worker-1");
+    strictEqual(row && statusWordOf(row), "disconnected");
+    strictEqual(row?.isRemovalCancelable, false);
+    const { action, loses } = card.obstacle?.remedies[0] ?? {};
+    deepStrictEqual([action, loses], ["powerOn", "/var on worker-1, which the removal then wipes"]);
+    const problems = listClusterProblems(await readProblems(fixture), CLUSTER);
+    const { tone, word } = withProblem({ tone: "changing", word: "removing", text: "" }, problems);
+    deepStrictEqual([tone, word], ["attention", "removal blocked"]);
+    deepStrictEqual(card.actions.map(({ label }) => label), ["Release worker-1"]);
+    await confirm(fixture, await previewButton(fixture, card, "Release worker-1"));
+    await fixture.site.until("the cluster is gone", () => fixture.site.list(Cluster).length === 0);
+  },
+);
 
 Deno.test("the removal of a machine that is off is blocked at once, and its return has a loss", async () => {
   await using fixture = await startFixture(SMALL);
@@ -110,29 +114,32 @@ Deno.test("a waiting wipe is canceled on its card, and by the undo of its change
   deepStrictEqual([phaseOfNode(), (await readProgress(fixture)).operations], ["running", []]);
 });
 
-Deno.test("a recovery without two control planes is in progress, and their return has a loss", async () => {
-  await using fixture = await startFixture({ workers: 0, spares: 0 });
-  const { site, world, losses } = fixture;
-  losses.acceptsDataLoss = losses.acceptsOutage = true;
-  for (const { id } of site.controlPlanes) losses.erasable.add(id);
-  fixture.powerOff("cp-2", "cp-3");
-  await fixture.wait(6);
-  fixture.commandTimeoutMinutes = 0.2;
-  await fixture.attempt("cluster recover one --without cp-2,cp-3");
-  let looks = 0;
-  for (; isRestoring(site.list(EtcdRecoveryStatus)[0]?.spec.phase); looks++) {
-    const { operations: [card], otherFaults } = await readProgress(fixture);
-    if (card?.kind !== "restore") break;
-    deepStrictEqual([card.phase, otherFaults], ["progressing", []], card.headline);
-    const remedies = (await explainCluster(world.state, CLUSTER, world.nowMs))
-      .flatMap(({ remedies }) => remedies).filter(({ action }) => action === "powerOn");
-    for (const { description, loses } of remedies) {
-      if (/cp-[23]/.test(description)) doesNotMatch(loses, /nothing/);
+fullTest(
+  "a recovery without two control planes is in progress, and their return has a loss",
+  async () => {
+    await using fixture = await startFixture({ workers: 0, spares: 0 });
+    const { site, world, losses } = fixture;
+    losses.acceptsDataLoss = losses.acceptsOutage = true;
+    for (const { id } of site.controlPlanes) losses.erasable.add(id);
+    fixture.powerOff("cp-2", "cp-3");
+    await fixture.wait(6);
+    fixture.commandTimeoutMinutes = 0.2;
+    await fixture.attempt("cluster recover one --without cp-2,cp-3");
+    let looks = 0;
+    for (; isRestoring(site.list(EtcdRecoveryStatus)[0]?.spec.phase); looks++) {
+      const { operations: [card], otherFaults } = await readProgress(fixture);
+      if (card?.kind !== "restore") break;
+      deepStrictEqual([card.phase, otherFaults], ["progressing", []], card.headline);
+      const remedies = (await explainCluster(world.state, CLUSTER, world.nowMs))
+        .flatMap(({ remedies }) => remedies).filter(({ action }) => action === "powerOn");
+      for (const { description, loses } of remedies) {
+        if (/cp-[23]/.test(description)) doesNotMatch(loses, /nothing/);
+      }
+      await site.step();
     }
-    await site.step();
-  }
-  ok(looks > 0);
-});
+    ok(looks > 0);
+  },
+);
 
 Deno.test("a machine's timeline has a reboot that no stored request has caused", async () => {
   await using fixture = await startFixture(SMALL);

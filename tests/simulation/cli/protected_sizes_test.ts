@@ -7,6 +7,7 @@ import { applyChange } from "../../../cli/ctl/plan/change_set.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { MachineClass } from "../../../resources/machine/machine.ts";
 import { withSize } from "../../../server/services/operations/resize.ts";
+import { fullTest, repetitions } from "../../support/full_tier.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { setOf } from "../world/world.ts";
 import { allowWipes, expectHold, send, WORKERS } from "./protected_cluster.ts";
@@ -64,7 +65,9 @@ for (const [client, resize] of Object.entries(CLIENTS)) {
     deepStrictEqual(fixture.site.calls.all.map(({ action }) => action), []);
     match(await fixture.ctl("risk list"), /^(?![^]*DeletionProtected)/);
   });
+}
 
+for (const [client, resize] of repetitions(Object.entries(CLIENTS))) {
   Deno.test(`a scale-down from ${client} needs nobody until the last worker`, async () => {
     await using fixture = await start();
     const untilWiped = allowWipes(fixture, WORKERS);
@@ -90,7 +93,7 @@ Deno.test("the advised cancellation keeps the machines of a held size", async ()
   deepStrictEqual(fixture.site.calls.all.map(({ action }) => action), []);
 });
 
-Deno.test("a size with a plan empties a set without a further approval", async () => {
+fullTest("a size with a plan empties a set without a further approval", async () => {
   await using fixture = await start();
   const untilWiped = allowWipes(fixture, WORKERS);
   await fixture.ctl("cluster scale one --workers 0 --no-wait");

@@ -4,6 +4,7 @@
 
 import { deepStrictEqual, doesNotMatch, match, ok } from "node:assert/strict";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import { fullTest } from "../../support/full_tier.ts";
 import { LAYOUT } from "../world/cluster.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { MINUTE_MS } from "../world/site.ts";
@@ -49,18 +50,21 @@ Deno.test("a command is refused, and a direct write holds the upgrade until it i
   deepStrictEqual(installsOf(fixture), []);
 });
 
-Deno.test("a change that fixes the patch and upgrades gives each machine the fix first", async () => {
-  await using fixture = await start();
-  await fixture.patch("clock", CLOCK);
-  await fixture.wait(15);
-  const files = [
-    (await fixture.ctl("get cluster one -o yaml")).replace("1.13.0", STRICT),
-    (await fixture.ctl("get configpatch 500-clock-one -o yaml")).replace("rtc0", "ptp0"),
-  ];
-  await fixture.ctl("apply -f FILE", files.join("---\n"));
-  await finishes(fixture, STRICT);
-  deepStrictEqual(installsOf(fixture), ["cp-1 valid", "worker-1 valid"]);
-});
+fullTest(
+  "a change that fixes the patch and upgrades gives each machine the fix first",
+  async () => {
+    await using fixture = await start();
+    await fixture.patch("clock", CLOCK);
+    await fixture.wait(15);
+    const files = [
+      (await fixture.ctl("get cluster one -o yaml")).replace("1.13.0", STRICT),
+      (await fixture.ctl("get configpatch 500-clock-one -o yaml")).replace("rtc0", "ptp0"),
+    ];
+    await fixture.ctl("apply -f FILE", files.join("---\n"));
+    await finishes(fixture, STRICT);
+    deepStrictEqual(installsOf(fixture), ["cp-1 valid", "worker-1 valid"]);
+  },
+);
 
 Deno.test("a patch that arrives during the drain stops the installation until it is fixed", async () => {
   await using fixture = await start();

@@ -9,6 +9,7 @@ import { instantMs } from "../../../lib/cosi/resource.ts";
 import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import { splitWords } from "../../../soulstack/hosts/ini.ts";
+import { fullTest } from "../../support/full_tier.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 
 const CONTENT = { good: 1, damaged: 2 };
@@ -82,7 +83,7 @@ Deno.test("a backup of the data that a restore has replaced is not the latest", 
   strictEqual(fixture.world.etcd.content, CONTENT.good);
 });
 
-Deno.test("--restart starts a running restore again, from the same backup", async () => {
+fullTest("--restart starts a running restore again, from the same backup", async () => {
   const [fixture, wipes] = await startIncident(3);
   await using _ = fixture;
   await interruptIn(fixture, Phase.JOINING);

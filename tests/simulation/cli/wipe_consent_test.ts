@@ -14,6 +14,7 @@ import {
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { MachineClass } from "../../../resources/machine/machine.ts";
+import { repetitions } from "../../support/full_tier.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { setOf } from "../world/world.ts";
 import { removal } from "../../../ui/core/preview/steps.ts";
@@ -114,7 +115,7 @@ Deno.test("a deletion that a person has confirmed needs no approval", async () =
   deepStrictEqual([outcome, fixture.machine("worker-1").config], ["succeeded", undefined]);
 });
 
-for (const type of [MachineSetNode, MachineSet]) {
+for (const type of repetitions([MachineSetNode, MachineSet])) {
   Deno.test(`the deletion of a ${type.display.displayType} that a page has shown needs no approval`, async () => {
     await using fixture = await startFixture({ controlPlanes: 1, workers: 1, spares: 0 });
     const id = type === MachineSet ? setOf(false) : fixture.machine("worker-1").id;

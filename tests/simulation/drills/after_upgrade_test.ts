@@ -58,7 +58,7 @@ async function dateLeases({ site }: Fixture): Promise<void> {
   };
 }
 
-drill("an application fails after a Talos upgrade, which is taken back", async (fixture) => {
+fullDrill("an application fails after a Talos upgrade, which is taken back", async (fixture) => {
   const { workloads, mustAnswer, listDown } = await fixture.deployApplications();
   await dateLeases(fixture);
   const output = await failAfter(fixture, "--talos 1.13.10", () => {

@@ -26,7 +26,7 @@ fullDrill("application: a Kubernetes upgrade breaks it", async (fixture) => {
   fixture.requireInTheEnd("the applications answer", () => listDown().length === 0);
 }, { controlPlanes: 1 });
 
-drill("application: its new pods start nowhere", async (fixture) => {
+fullDrill("application: its new pods start nowhere", async (fixture) => {
   const { workloads } = await fixture.deployApplications();
   workloads.hasConfigMap = false;
   fixture.repairs.set("fixWorkload", () => workloads.hasConfigMap = true);

@@ -10,7 +10,7 @@ import { NO_TIME } from "../world/config_effects.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { Disks } from "../world/disks.ts";
 import { drill, fullDrill } from "./drill.ts";
-import { repetitions } from "../../support/full_tier.ts";
+import { fullTest } from "../../support/full_tier.ts";
 
 const ONE_STEP = { controlPlanes: 1, workers: 2, maxSteps: 1 };
 
@@ -43,8 +43,8 @@ drill("the workers reach the server, but no control plane", (fixture) => {
   isolate(fixture, "worker-1", "worker-2");
 }, ONE_STEP);
 
-for (const set of repetitions(["workers", "control-planes"] as const)) {
-  drill(`a new machine of the ${set} reaches no control plane`, async (fixture) => {
+for (const set of ["workers", "control-planes"] as const) {
+  fullDrill(`a new machine of the ${set} reaches no control plane`, async (fixture) => {
     isolate(fixture, "spare-1");
     await fixture.ctl(`cluster scale one --add spare-1 --set ${set} --no-wait`);
     fixture.size[set === "workers" ? set : "controlPlanes"]++;
@@ -52,7 +52,7 @@ for (const set of repetitions(["workers", "control-planes"] as const)) {
   }, { workers: 1, maxSteps: 1 });
 }
 
-drill("a worker boots without a time server", async (fixture) => {
+fullDrill("a worker boots without a time server", async (fixture) => {
   const machine = fixture.machine("worker-1");
   const { effects } = machine.config ?? {};
   ok(effects);
@@ -76,27 +76,34 @@ fullDrill("talosctl upgrades a worker to a version that breaks its kubelet", asy
   match(await fixture.ctl("explain one"), /^Action required: .* runs Talos 1.13.2, not/);
 }, ONE_STEP);
 
-drill("a kubelet hangs soon after a harmless patch", async (fixture) => {
+fullDrill("a kubelet hangs soon after a harmless patch", async (fixture) => {
   await fixture.patch("tuning", 'machine: {sysctls: {a: "1"}}', "--wait");
   fixture.crashKubelet("worker-2");
   await fixture.wait(7);
   match(await fixture.ctl("explain one"), /^[^]*?Remedy 1: +Reboot worker-2/);
 }, { ...ONE_STEP, maxSteps: 2 });
 
-Deno.test("a full /var comes before the reboot of its machine, and a half-full one does not", async () => {
-  await using fixture = await startFixture(ONE_STEP);
-  const { id } = fixture.machine("worker-1");
-  fixture.crashKubelet("worker-1");
-  for (const [usedPercent, first] of [[100, /^Find what fills/], [82, /^Reboot/]] as const) {
-    const labels = { [LABEL_CLUSTER]: "one" };
-    await putResource(fixture.world.state, MachineVarUsage, { id, labels, spec: { usedPercent } });
-    await fixture.wait(4);
-    const output = await fixture.ctl("explain one");
-    match(/Remedy 1: +(.*)/.exec(output)?.[1] ?? "", first);
-    match(output, /Reboot worker-1/);
-    await removeResource(fixture.world.state, MachineVarUsage, id);
-  }
-});
+fullTest(
+  "a full /var comes before the reboot of its machine, and a half-full one does not",
+  async () => {
+    await using fixture = await startFixture(ONE_STEP);
+    const { id } = fixture.machine("worker-1");
+    fixture.crashKubelet("worker-1");
+    for (const [usedPercent, first] of [[100, /^Find what fills/], [82, /^Reboot/]] as const) {
+      const labels = { [LABEL_CLUSTER]: "one" };
+      await putResource(fixture.world.state, MachineVarUsage, {
+        id,
+        labels,
+        spec: { usedPercent },
+      });
+      await fixture.wait(4);
+      const output = await fixture.ctl("explain one");
+      match(/Remedy 1: +(.*)/.exec(output)?.[1] ?? "", first);
+      match(output, /Reboot worker-1/);
+      await removeResource(fixture.world.state, MachineVarUsage, id);
+    }
+  },
+);
 
 Deno.test("a power supply restarts a worker every four minutes", async () => {
   await using fixture = await startFixture(ONE_STEP);
@@ -121,7 +128,7 @@ Deno.test("requested reboots are no fault", async () => {
   match(await fixture.ctl("explain one"), /^No pending/);
 });
 
-Deno.test("a worker keeps losing its tunnel", async () => {
+fullTest("a worker keeps losing its tunnel", async () => {
   await using fixture = await startFixture(ONE_STEP);
   const machine = fixture.machine("worker-2");
   repeat(fixture, 10, () => machine.tunnelCutUntilMs = fixture.world.nowMs + 8 * 60_000);
@@ -131,7 +138,7 @@ Deno.test("a worker keeps losing its tunnel", async () => {
   match(await fixture.ctl("explain one"), /^Action required: .* keeps losing its connection/);
 });
 
-Deno.test("a control plane with a new, empty disk is installed again", async () => {
+fullTest("a control plane with a new, empty disk is installed again", async () => {
   await using fixture = await startFixture({ workers: 1, spares: 0 });
   const machine = fixture.machine("cp-3");
   fixture.losses.erasable.add(machine.id);
@@ -164,7 +171,7 @@ drill("the registry is down in a Kubernetes upgrade", async (fixture) => {
   );
 }, ONE_STEP);
 
-drill("the registry lacks a Kubernetes version", async (fixture) => {
+fullDrill("the registry lacks a Kubernetes version", async (fixture) => {
   fixture.repairs.set("fixRegistry", () => true);
   await fixture.ctl("cluster upgrade one --kubernetes 1.35.9 --no-wait");
 }, ONE_STEP);

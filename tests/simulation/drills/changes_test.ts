@@ -69,10 +69,13 @@ fullDrill("an urgent patch and an upgrade wait for a window", async (fixture) =>
 });
 
 for (
-  const [fault, version] of [["does not boot", CRASHING], ["breaks the kubelet", UNHEALTHY], [
+  const [fault, version] of repetitions([["does not boot", CRASHING], [
+    "breaks the kubelet",
+    UNHEALTHY,
+  ], [
     "does not install",
     REFUSED,
-  ]]
+  ]])
 ) {
   drill(
     `bad Talos version: it ${fault}`,
@@ -92,7 +95,7 @@ for (
   );
 }
 
-drill("a patch waits for a forgotten global pause", async (fixture) => {
+fullDrill("a patch waits for a forgotten global pause", async (fixture) => {
   await fixture.ctl("rollout pause --all");
   await patchUrgently(fixture);
 });

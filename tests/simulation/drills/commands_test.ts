@@ -7,6 +7,7 @@ import { readdirSync } from "node:fs";
 import { REASON_AREAS } from "../../../resources/reasons/catalogue.ts";
 import { declaredRemedies } from "../../../resources/reasons/declared_remedies.ts";
 import { findPrintedCommands, MORE, VALUE } from "../../cli/printed_commands.ts";
+import { repetitions } from "../../support/full_tier.ts";
 import { startFixture } from "../world/fixture.ts";
 import { listFaults } from "../world/health.ts";
 import { MINUTE_MS } from "../world/site.ts";
@@ -18,7 +19,7 @@ const ADVISORS = "server/view/remedies";
 /** No timeout of the server is longer. */
 const TIMEOUT_MINUTES = 20;
 
-for (const { name, command, stage, explains, isDone, ...options } of COMMAND_ROWS) {
+for (const { name, command, stage, explains, isDone, ...options } of repetitions(COMMAND_ROWS)) {
   Deno.test(`the remedy works: ${name}`, async () => {
     await using fixture = await startFixture({
       controlPlanes: 1,

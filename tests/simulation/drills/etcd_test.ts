@@ -2,6 +2,7 @@
 // Drills in which etcd has lost its quorum or is full.
 
 import { doesNotMatch, match } from "node:assert/strict";
+import { fullTest } from "../../support/full_tier.ts";
 import { startFixture } from "../world/fixture.ts";
 import { drill, fullDrill } from "./drill.ts";
 
@@ -63,7 +64,7 @@ fullDrill(
   MANUAL_DEFRAGMENTATION,
 );
 
-Deno.test("full etcd: a defragmentation that waits is not advised again", async () => {
+fullTest("full etcd: a defragmentation that waits is not advised again", async () => {
   await using fixture = await startFixture({ workers: 1, spares: 0, ...MANUAL_DEFRAGMENTATION });
   fixture.kill("cp-2");
   fixture.fillEtcd();
@@ -74,19 +75,22 @@ Deno.test("full etcd: a defragmentation that waits is not advised again", async 
   doesNotMatch(await explain(), /defragment one --now/);
 });
 
-Deno.test("a restored server offers to release a dead control plane that has left etcd since", async () => {
-  await using fixture = await startFixture({ workers: 1, spares: 0 });
-  fixture.kill("cp-3");
-  await fixture.wait(2);
-  const restore = fixture.backUpServer();
-  await fixture.remove("cp-3");
-  await fixture.site.until("it has left etcd", () => fixture.world.etcd.members.length === 2);
-  await restore();
-  await fixture.wait(2);
-  await fixture.remove("cp-3");
-  await fixture.ctl("rollout resume one");
-  await fixture.remove("cp-2");
-  await fixture.site.until("one member is left", () => fixture.world.etcd.members.length === 1);
-  await fixture.wait(20);
-  match((await fixture.run(["explain", "one"])).output, /machine release/);
-});
+fullTest(
+  "a restored server offers to release a dead control plane that has left etcd since",
+  async () => {
+    await using fixture = await startFixture({ workers: 1, spares: 0 });
+    fixture.kill("cp-3");
+    await fixture.wait(2);
+    const restore = fixture.backUpServer();
+    await fixture.remove("cp-3");
+    await fixture.site.until("it has left etcd", () => fixture.world.etcd.members.length === 2);
+    await restore();
+    await fixture.wait(2);
+    await fixture.remove("cp-3");
+    await fixture.ctl("rollout resume one");
+    await fixture.remove("cp-2");
+    await fixture.site.until("one member is left", () => fixture.world.etcd.members.length === 1);
+    await fixture.wait(20);
+    match((await fixture.run(["explain", "one"])).output, /machine release/);
+  },
+);

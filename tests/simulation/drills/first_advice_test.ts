@@ -8,7 +8,7 @@ import { listFaults } from "../world/health.ts";
 import { readProtections } from "../world/losses.ts";
 import { takeManualStep } from "../world/manual_steps.ts";
 import { drill, fullDrill, type Staging } from "./drill.ts";
-import { repetitions } from "../../support/full_tier.ts";
+import { fullTest, repetitions } from "../../support/full_tier.ts";
 
 const ONE_STEP = { maxSteps: 1 };
 
@@ -32,7 +32,7 @@ fullDrill("all control planes reach the server, but not each other", (fixture) =
   });
 }, ONE_STEP);
 
-drill("the CNI of a worker hangs", async (fixture) => {
+fullDrill("the CNI of a worker hangs", async (fixture) => {
   fixture.site.lacksNetwork = ({ hostname }) => hostname === "worker-2";
   await fixture.wait(3);
   const output = await fixture.ctl("explain one");
@@ -44,7 +44,7 @@ drill("the CNI of a worker hangs", async (fixture) => {
   });
 }, ONE_STEP);
 
-drill("a clone of a worker is started", (fixture) => {
+fullDrill("a clone of a worker is started", (fixture) => {
   fixture.machine("worker-1").copiedUntilMs = Infinity;
   fixture.requireInTheEnd("has no clone", ({ copiedUntilMs }) => copiedUntilMs === 0);
 }, ONE_STEP);
@@ -62,7 +62,7 @@ async function crashLater(fixture: Fixture, ...names: string[]): Promise<void> {
   await fixture.wait(3);
 }
 
-drill("a patch crashes two kubelets an hour after its rollout", async (fixture) => {
+fullDrill("a patch crashes two kubelets an hour after its rollout", async (fixture) => {
   await crashLater(fixture, "worker-1", "worker-3");
   const output = await fixture.ctl("explain one");
   match(output, /Remedy 1: +Undo the change of config patch "\S*debug/);
@@ -116,7 +116,7 @@ Deno.test("a new worker has an operating system on its only disk", async () => {
   await fixture.site.until("the worker runs pods", () => machine.isServing);
 });
 
-Deno.test("etcd raises the alarm CORRUPT", async () => {
+fullTest("etcd raises the alarm CORRUPT", async () => {
   await using fixture = await startFixture({ workers: 1, spares: 0 });
   const { world, losses, size } = fixture;
   const machine = fixture.machine("cp-2");

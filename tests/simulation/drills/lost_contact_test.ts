@@ -17,7 +17,9 @@ drill("a running cluster loses its way to the server", (fixture) => {
   fixture.requireInTheEnd("has not rebooted", (machine) => machine.boots === boots.get(machine));
 }, { maxSteps: 1, inManual: "lost contact" });
 
-drill("a whole cluster loses its power", (fixture) => fixture.powerOff(...ALL), { maxSteps: 1 });
+fullDrill("a whole cluster loses its power", (fixture) => fixture.powerOff(...ALL), {
+  maxSteps: 1,
+});
 
 fullDrill("a worker stays dead after a power cut", (fixture) => {
   fixture.powerOff(...ALL);

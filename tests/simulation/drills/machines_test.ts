@@ -27,11 +27,11 @@ fullDrill("a control plane has no network", (fixture) => fixture.unplug("cp-2"))
 
 drill("a kubelet keeps crashing", (fixture) => fixture.crashKubelet("worker-1"));
 
-drill("a worker has a new mainboard", (fixture) => fixture.replaceMainboard("worker-1"));
+fullDrill("a worker has a new mainboard", (fixture) => fixture.replaceMainboard("worker-1"));
 
 drill("a worker was reset with talosctl", (fixture) => fixture.resetByHand("worker-3"));
 
-drill("a locked worker is dead", async (fixture) => {
+fullDrill("a locked worker is dead", async (fixture) => {
   await fixture.ctl("rollout skip worker-2");
   fixture.kill("worker-2");
 });
@@ -43,16 +43,20 @@ fullDrill("a worker dies in a paused cluster", async (fixture) => {
 
 fullDrill("a control plane and a worker are dead", (fixture) => fixture.kill("cp-3", "worker-1"));
 
-drill("a canary whose patch was rolled back is out of service, and not lost", async (fixture) => {
-  await fixture.patch(
-    "bad",
-    "machine: {kubelet: {extraArgs: {log-flush-frequency: no-such-value}}}",
-    "--set workers",
-  );
-  await fixture.wait(6);
-  await fixture.ctl("machine out-of-service worker-1 --reason fan --power-off");
-  await fixture.wait(6);
-  const output = await fixture.ctl("explain one");
-  match(output, /rolled back/);
-  doesNotMatch(output, /MachineDisconnected|MachinePoweredOff|machine replace/);
-}, { controlPlanes: 1, workers: 1 });
+fullDrill(
+  "a canary whose patch was rolled back is out of service, and not lost",
+  async (fixture) => {
+    await fixture.patch(
+      "bad",
+      "machine: {kubelet: {extraArgs: {log-flush-frequency: no-such-value}}}",
+      "--set workers",
+    );
+    await fixture.wait(6);
+    await fixture.ctl("machine out-of-service worker-1 --reason fan --power-off");
+    await fixture.wait(6);
+    const output = await fixture.ctl("explain one");
+    match(output, /rolled back/);
+    doesNotMatch(output, /MachineDisconnected|MachinePoweredOff|machine replace/);
+  },
+  { controlPlanes: 1, workers: 1 },
+);

@@ -15,15 +15,15 @@ for (const [name, { start, action }] of repetitions(Object.entries(OPERATIONS)))
 }
 
 for (
-  const name of repetitions(["patch that reboots", "Talos upgrade", "Kubernetes upgrade"] as const)
+  const name of ["patch that reboots", "Talos upgrade", "Kubernetes upgrade"] as const
 ) {
-  drill(`${name}: a control plane dies`, async (fixture) => {
+  fullDrill(`${name}: a control plane dies`, async (fixture) => {
     await OPERATIONS[name].start(fixture.site);
     fixture.kill(await fixture.nextCall(OPERATIONS[name].action, "cp"));
   });
 }
 
-drill("removal: the worker dies", async (fixture) => {
+fullDrill("removal: the worker dies", async (fixture) => {
   await fixture.remove("worker-3");
   fixture.kill("worker-3");
 });
@@ -61,14 +61,14 @@ fullDrill("blocked drain: in a removal, while another worker is off", async (fix
   fixture.powerOff("worker-1");
 });
 
-drill("a forgotten drain uses the disruption budget", async (fixture) => {
+fullDrill("a forgotten drain uses the disruption budget", async (fixture) => {
   await fixture.ctl("machine drain worker-1");
   await upgradeTalos(fixture);
   await fixture.wait(2);
   doesNotMatch(await fixture.ctl("explain one"), /rollout skip/);
 }, { controlPlanes: 1 });
 
-drill("a health check fails before an upgrade", async (fixture) => {
+fullDrill("a health check fails before an upgrade", async (fixture) => {
   await fixture.addHealthCheck("failing");
   await upgradeTalos(fixture);
 }, { controlPlanes: 1 });
@@ -78,7 +78,7 @@ drill("a hook fails before a reboot", async (fixture) => {
   await fixture.ctl("machine reboot worker-1 --no-wait");
 });
 
-drill("a kubelet crashes while its machine is taken out of service", async (fixture) => {
+fullDrill("a kubelet crashes while its machine is taken out of service", async (fixture) => {
   await fixture.ctl("machine out-of-service worker-1 --reason disk --no-wait");
   await fixture.nextCall("cordon", "worker");
   fixture.crashKubelet("worker-1");

@@ -26,14 +26,14 @@ drill("the Node of a worker was deleted with kubectl", (fixture) => {
   fixture.world.nodes.delete(id);
 });
 
-drill("a healthy etcd member was removed with talosctl", (fixture) => {
+fullDrill("a healthy etcd member was removed with talosctl", (fixture) => {
   const { id, member } = fixture.machine("cp-2");
   assert(member);
   fixture.world.fault("removed etcd member", id);
   fixture.world.etcd.remove(member.id);
 });
 
-drill("a kubelet was broken with talosctl patch", async (fixture) => {
+fullDrill("a kubelet was broken with talosctl patch", async (fixture) => {
   await fixture.patch("logging", 'machine: {kubelet: {extraArgs: {v: "2"}}}');
   await fixture.wait(10);
   fixture.editByHand("worker-2", (text) => text.replace(/\bv: /, "log-flush-frequency: "));

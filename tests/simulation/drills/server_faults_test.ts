@@ -8,7 +8,7 @@ import { ServerReason } from "../../../resources/reasons/server.ts";
 import { ServerFault } from "../../../resources/system/server.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { listFaults } from "../world/health.ts";
-import { repetitions } from "../../support/full_tier.ts";
+import { fullTest, repetitions } from "../../support/full_tier.ts";
 
 const SMALL = { controlPlanes: 1, workers: 2, spares: 0 };
 const { code, message } = ServerReason.ServerNameNotResolved("batuta.example");
@@ -45,25 +45,28 @@ for (const [name, start] of repetitions(Object.entries(REBOOTING))) {
   });
 }
 
-Deno.test("the fault holds no change without a reboot, no drain, no removal and no --now", async () => {
-  await using fixture = await startFixture({ ...SMALL, risks: { canaryReboots: false } });
-  const [kept, removed] = [fixture.machine("worker-1"), fixture.machine("worker-2")];
-  await fail(fixture);
-  await fixture.patch("tuning", 'machine: {sysctls: {a: "1"}}', "--wait");
-  await fixture.ctl("machine drain worker-1");
-  await fixture.ctl("machine uncordon worker-1");
-  const { boots } = kept;
-  await fixture.ctl("machine reboot worker-1 --now");
-  await fixture.remove("worker-2");
-  await fixture.wait(8);
-  deepStrictEqual([kept.config?.settings.sysctl, kept.boots - boots, removed.config], [
-    1,
-    1,
-    undefined,
-  ]);
-});
+fullTest(
+  "the fault holds no change without a reboot, no drain, no removal and no --now",
+  async () => {
+    await using fixture = await startFixture({ ...SMALL, risks: { canaryReboots: false } });
+    const [kept, removed] = [fixture.machine("worker-1"), fixture.machine("worker-2")];
+    await fail(fixture);
+    await fixture.patch("tuning", 'machine: {sysctls: {a: "1"}}', "--wait");
+    await fixture.ctl("machine drain worker-1");
+    await fixture.ctl("machine uncordon worker-1");
+    const { boots } = kept;
+    await fixture.ctl("machine reboot worker-1 --now");
+    await fixture.remove("worker-2");
+    await fixture.wait(8);
+    deepStrictEqual([kept.config?.settings.sysctl, kept.boots - boots, removed.config], [
+      1,
+      1,
+      undefined,
+    ]);
+  },
+);
 
-Deno.test("a fault that keeps no machine from joining holds no upgrade", async () => {
+fullTest("a fault that keeps no machine from joining holds no upgrade", async () => {
   await using fixture = await startFixture({ ...SMALL, workers: 1 });
   await fail(fixture, false);
   await fixture.ctl("cluster upgrade one --talos 1.13.10 --no-wait");

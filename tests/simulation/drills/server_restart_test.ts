@@ -7,6 +7,7 @@ import { ServerFault } from "../../../resources/system/server.ts";
 import { certificatesCheck } from "../../../server/self_check/certificates.ts";
 import { namesChecks } from "../../../server/self_check/names.ts";
 import { observeFaults } from "../../../server/self_check/rounds.ts";
+import { fullTest, repetitions } from "../../support/full_tier.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 
 const UPGRADE = "cluster upgrade one --talos 1.13.10 --no-wait";
@@ -43,7 +44,7 @@ const FAULTS = {
   "an expired join certificate": [{ expiresMs: 0 }, /port 8090 expired/],
 } as const;
 
-for (const [name, [fault, message]] of Object.entries(FAULTS)) {
+for (const [name, [fault, message]] of repetitions(Object.entries(FAULTS))) {
   Deno.test(`a restart of the server does not lift the hold of ${name}`, async () => {
     await using fixture = await startChecked();
     const { site, outside } = fixture;
@@ -65,7 +66,7 @@ for (const [name, [fault, message]] of Object.entries(FAULTS)) {
   });
 }
 
-Deno.test("a healthy server goes on with an upgrade, however often it restarts", async () => {
+fullTest("a healthy server goes on with an upgrade, however often it restarts", async () => {
   await using fixture = await startChecked();
   await fixture.ctl(UPGRADE);
   for (let restarts = 0; restarts < 12; restarts++) {

@@ -28,7 +28,7 @@ fullDrill(
   },
 );
 
-drill("restored server: a patch was applied since the backup", async (fixture) => {
+fullDrill("restored server: a patch was applied since the backup", async (fixture) => {
   const restore = fixture.backUpServer();
   await fixture.patch("label", 'machine: {nodeLabels: {a: "1"}}', "--wait");
   await restore();

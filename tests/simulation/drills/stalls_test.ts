@@ -8,6 +8,7 @@ import { ANNOTATION_REPLACE } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import type { Remedy } from "../../../resources/reasons/remedy.ts";
 import { splitWords } from "../../../soulstack/hosts/ini.ts";
+import { fullTest } from "../../support/full_tier.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { listFaults } from "../world/health.ts";
 import { MINUTE_MS } from "../world/site.ts";
@@ -36,7 +37,7 @@ async function follow(fixture: Fixture, { command }: Remedy): Promise<void> {
   );
 }
 
-Deno.test("a patch that breaks a new control plane before any canary can be undone", async () => {
+fullTest("a patch that breaks a new control plane before any canary can be undone", async () => {
   await using fixture = await startFixture({ workers: 1, spares: 1 });
   await fixture.ctl("rollout pause one");
   await fixture.patch(
@@ -64,30 +65,33 @@ Deno.test("a bad patch that reaches a broken machine can be undone after the dea
   await follow(fixture, await awaitRemedy(fixture, /rollout undo/, 20));
 });
 
-Deno.test("a rollout that a new pod with its own error has stopped goes on after the pod's fix", async () => {
-  await using fixture = await startFixture({ controlPlanes: 1, workers: 3, spares: 0 });
-  const { site } = fixture;
-  fixture.losses.judgesDrains = false;
-  const workloads = await addWorkloads(site, ["orphan"]);
-  await fixture.wait(1.5);
-  await fixture.ctl("cluster set one --drain basic --canary-drain false");
-  await fixture.patch("rules", 'machine: {udev: {rules: ["1"]}}', "--set workers");
-  const canary = fixture.machine(await fixture.nextCall("reboot"));
-  // The replica is replaced on its node, by a pod that cannot start.
-  workloads.hasConfigMap = false;
-  const pod = workloads.podsOf("orphan").find(({ machine }) => machine === canary);
-  ok(pod);
-  workloads.pods = workloads.pods.filter((each) => each !== pod);
-  const successor = new Pod(pod.owner, `${pod.name}-new`, fixture.world.nowMs);
-  successor.machine = canary;
-  workloads.pods.push(successor);
-  await awaitRemedy(fixture, /Fix the error of the pod that is not ready/, 20);
-  workloads.hasConfigMap = true;
-  await site.until(
-    "the rollout ends",
-    () => site.workers.every(({ config }) => config?.settings.udev === 1),
-  );
-});
+fullTest(
+  "a rollout that a new pod with its own error has stopped goes on after the pod's fix",
+  async () => {
+    await using fixture = await startFixture({ controlPlanes: 1, workers: 3, spares: 0 });
+    const { site } = fixture;
+    fixture.losses.judgesDrains = false;
+    const workloads = await addWorkloads(site, ["orphan"]);
+    await fixture.wait(1.5);
+    await fixture.ctl("cluster set one --drain basic --canary-drain false");
+    await fixture.patch("rules", 'machine: {udev: {rules: ["1"]}}', "--set workers");
+    const canary = fixture.machine(await fixture.nextCall("reboot"));
+    // The replica is replaced on its node, by a pod that cannot start.
+    workloads.hasConfigMap = false;
+    const pod = workloads.podsOf("orphan").find(({ machine }) => machine === canary);
+    ok(pod);
+    workloads.pods = workloads.pods.filter((each) => each !== pod);
+    const successor = new Pod(pod.owner, `${pod.name}-new`, fixture.world.nowMs);
+    successor.machine = canary;
+    workloads.pods.push(successor);
+    await awaitRemedy(fixture, /Fix the error of the pod that is not ready/, 20);
+    workloads.hasConfigMap = true;
+    await site.until(
+      "the rollout ends",
+      () => site.workers.every(({ config }) => config?.settings.udev === 1),
+    );
+  },
+);
 
 Deno.test("a scale-up leaves the successor of a paused replacement alone", async () => {
   await using fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 1 });
@@ -98,7 +102,7 @@ Deno.test("a scale-up leaves the successor of a paused replacement alone", async
   match(output, /1 reserved for a replacement/);
 });
 
-Deno.test("a replacement whose successor was taken can be canceled after the deadline", async () => {
+fullTest("a replacement whose successor was taken can be canceled after the deadline", async () => {
   await using fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 1 });
   await fixture.ctl("cluster set one --progress-deadline 5m");
   const { metadata, spec } = fixture.world.get(MachineSetNode, fixture.machine("worker-1").id);

@@ -9,6 +9,7 @@ import { ClusterMachineConfigStatus } from "../../../resources/config/machine_co
 import { LABEL_CLUSTER_MACHINE } from "../../../resources/labels.ts";
 import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
 import { applyPatches } from "../../../talos/config/patch/patch.ts";
+import { fullTest } from "../../support/full_tier.ts";
 import { NEXT } from "../rollouts/operations.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { IN_CLUSTER } from "../world/user.ts";
@@ -58,15 +59,18 @@ Deno.test("a reboot keeps the drift, and a patch undoes it once that is approved
   await approve(fixture, "rack: east");
 });
 
-Deno.test("the plan of an upgrade names the drift, and the upgrade goes on once that is approved", async () => {
-  await using fixture = await startFixture(SMALL);
-  await drift(fixture);
-  match(
-    await fixture.ctl(`cluster upgrade one --kubernetes ${NEXT.kubernetes} --no-wait`),
-    /drift in machine/,
-  );
-  await approve(fixture, `kubelet:v${NEXT.kubernetes}`);
-});
+fullTest(
+  "the plan of an upgrade names the drift, and the upgrade goes on once that is approved",
+  async () => {
+    await using fixture = await startFixture(SMALL);
+    await drift(fixture);
+    match(
+      await fixture.ctl(`cluster upgrade one --kubernetes ${NEXT.kubernetes} --no-wait`),
+      /drift in machine/,
+    );
+    await approve(fixture, `kubelet:v${NEXT.kubernetes}`);
+  },
+);
 
 Deno.test("a git source keeps the drift until its commit is approved", async () => {
   await using fixture = await startFixture(SMALL);

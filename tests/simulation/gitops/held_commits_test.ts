@@ -131,7 +131,7 @@ fullTest(
   },
 );
 
-Deno.test("a reverted Kubernetes upgrade stops, and its approval takes it back", async () => {
+fullTest("a reverted Kubernetes upgrade stops, and its approval takes it back", async () => {
   await using fixture = await startInGit();
   const has = ({ config }: Machine) => config?.text.includes(`:v${NEXT.kubernetes}`);
   await push(fixture, { kubernetes: { version: `v${NEXT.kubernetes}` } });
@@ -141,14 +141,17 @@ Deno.test("a reverted Kubernetes upgrade stops, and its approval takes it back",
   match((await expectStopped(fixture, has)).join(), /rollout approve one-/);
 });
 
-Deno.test("after a failed upgrade of the only control plane, the advice leads from the revert to its approval", async () => {
-  await using fixture = await startInGit("", { workers: 1 });
-  await push(fixture, { talos: { version: `v${UNHEALTHY}` } });
-  await fixture.nextCall("reboot", "cp");
-  fixture.requireInTheEnd("is back", ({ version }) => version !== UNHEALTHY);
-  const steps = await followAdvice(fixture, 2);
-  match(steps.join("\n"), /one\.yaml .* talos\.version to v1\.13\.0.*\n.*rollout approve one-/);
-});
+fullTest(
+  "after a failed upgrade of the only control plane, the advice leads from the revert to its approval",
+  async () => {
+    await using fixture = await startInGit("", { workers: 1 });
+    await push(fixture, { talos: { version: `v${UNHEALTHY}` } });
+    await fixture.nextCall("reboot", "cp");
+    fixture.requireInTheEnd("is back", ({ version }) => version !== UNHEALTHY);
+    const steps = await followAdvice(fixture, 2);
+    match(steps.join("\n"), /one\.yaml .* talos\.version to v1\.13\.0.*\n.*rollout approve one-/);
+  },
+);
 
 Deno.test("a source that may wipe keeps a replacement by hand, and the advice is to commit it", async () => {
   await using fixture = await startInGit("--allow-destructive");

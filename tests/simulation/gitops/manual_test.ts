@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 /** Follows the manual's page on git sources, with its files and commands, and checks its output. @module */
 

@@ -151,7 +151,7 @@ async function checkMerge(fixture: Fixture, files: Files): Promise<void> {
   strictEqual((await planOf(fixture, files)).changed, false);
 }
 
-for (const seed of seeds(2, 12)) {
+for (const seed of seeds(1, 12)) {
   Deno.test(`a merge does what its plan showed (BATUTA_SEED=${seed})`, async () => {
     const random = seededRandom(seed);
     const below = (count: number): number => Math.floor(random() * count);

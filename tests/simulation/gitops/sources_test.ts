@@ -124,7 +124,7 @@ function listClustersWith(fixture: Fixture, text: string): string[] {
   );
 }
 
-Deno.test("patches from git and a site revision reach the canary cluster first", async (t) => {
+fullTest("patches from git and a site revision reach the canary cluster first", async (t) => {
   await using fixture = await startFleet("--upgrades staged-all --approval after-canary");
 
   await t.step("a commit waits for an approval after its canary, and notifies", async () => {

@@ -15,6 +15,7 @@ import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ControlPlaneStatus } from "../../../resources/cluster/control_plane.ts";
 import { MachineSetStatus } from "../../../resources/cluster/machine_set_statuses.ts";
+import { fullTest } from "../../support/full_tier.ts";
 import type { Fixture } from "../world/fixture.ts";
 import type { Machine } from "../world/machine.ts";
 import { startWithSpares, VERSIONS } from "./new_clusters.ts";
@@ -131,7 +132,7 @@ Deno.test("statuses reflect a machine's state, from its creation to its removal"
 /** In the order of their IDs, so that a pick without domains would take one rack first. */
 const PLACES = ["plane a", "plane a", "plane b", "worker a", "worker a", "worker a", "worker b"];
 
-Deno.test("a cluster spreads over its racks, and names the rack that holds its quorum", async () => {
+fullTest("a cluster spreads over its racks, and names the rack that holds its quorum", async () => {
   const spareAt = (fixture: Fixture, at: number): Machine => fixture.machine(`spare-${at + 1}`);
   await using fixture = await startWithSpares(PLACES.length, (fixture) => {
     for (const [at, place] of PLACES.entries()) {

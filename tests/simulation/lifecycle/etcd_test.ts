@@ -6,6 +6,7 @@ import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { EtcdDefragmentationStatus } from "../../../resources/cluster/etcd_database.ts";
+import { fullTest } from "../../support/full_tier.ts";
 import { readExample, splitCommands } from "../../support/manual_pages.ts";
 import { QUOTA_BYTES } from "../world/databases.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
@@ -73,7 +74,7 @@ Deno.test("a full etcd recovers by itself beside a dead machine that has left it
   deepStrictEqual(listSizesInMib(fixture), [50, 50]);
 });
 
-Deno.test("the guide's commands raise the quota of an etcd that its data fills", async () => {
+fullTest("the guide's commands raise the quota of an etcd that its data fills", async () => {
   await using fixture = await startFixture(SMALL);
   const { site, world: { databases } } = fixture;
   Object.defineProperty(databases, "inUseBytes", { value: QUOTA_BYTES });

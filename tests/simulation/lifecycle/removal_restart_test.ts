@@ -14,6 +14,7 @@ import {
 } from "../../../resources/cluster/machine_set.ts";
 import { tearDownWithConsent } from "../../../server/changes/wipe_consent.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { repetitions } from "../../support/full_tier.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import type { Machine } from "../world/machine.ts";
 import { MINUTE_MS } from "../world/site.ts";
@@ -79,7 +80,7 @@ const DELETIONS: Readonly<Record<string, (fixture: Fixture) => Promise<unknown>>
 };
 
 for (const [name, remove] of Object.entries(DELETIONS)) {
-  for (const offline of ["since the restore", "after its check", "never"]) {
+  for (const offline of repetitions(["since the restore", "after its check", "never"])) {
     Deno.test(`${name} wipes a member that is newer than the backup (off: ${offline})`, async () => {
       await using fixture = await startFixture(SMALL);
       const [{ site }, spare] = [fixture, fixture.machine("spare-1")];
@@ -104,7 +105,7 @@ for (const [name, remove] of Object.entries(DELETIONS)) {
     });
   }
 
-  for (const end of ["a release", "its return"]) {
+  for (const end of repetitions(["a release", "its return"])) {
     Deno.test(`${name} waits for ${end} if a machine may have been configured`, async () => {
       await using fixture = await startFixture(SMALL);
       const [{ site }, spare] = [fixture, fixture.machine("spare-1")];

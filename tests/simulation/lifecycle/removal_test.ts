@@ -13,6 +13,7 @@ import { MachineSetNode, NodeForceDestroyRequest } from "../../../resources/clus
 import { tearDownWithConsent } from "../../../server/changes/wipe_consent.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { fullTest } from "../../support/full_tier.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import type { Machine } from "../world/machine.ts";
 import { MINUTE_MS } from "../world/site.ts";
@@ -190,7 +191,7 @@ Deno.test("a drained machine stays if its removal is canceled, and a dead one is
   site.expect("its Node is gone", !world.nodes.has(worker.id));
 });
 
-Deno.test("a revert in git keeps a drained control plane", async () => {
+fullTest("a revert in git keeps a drained control plane", async () => {
   await using fixture = await startFixture({ workers: 0, spares: 0 });
   const { world } = fixture;
   const plane = fixture.machine("cp-3");

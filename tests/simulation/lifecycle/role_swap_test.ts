@@ -14,7 +14,7 @@ import {
   DeferredChangeSet,
   MachineReservation,
 } from "../../../resources/cluster/deferred_changes.ts";
-import { has, push, scenario, settle } from "../rollouts/scenario.ts";
+import { fullScenario, has, push, scenario, settle } from "../rollouts/scenario.ts";
 import type { Fixture } from "../world/fixture.ts";
 
 const SIZE = { controlPlanes: 3, workers: 2 };
@@ -75,7 +75,7 @@ scenario("a canceled removal keeps the old role, and the other machine moves", a
   deepStrictEqual(fixture.site.calls.to(fixture.machine("worker-1"), "wipe"), []);
 }, SIZE);
 
-scenario("a machine that is released without a wipe gets no new role", async (fixture) => {
+fullScenario("a machine that is released without a wipe gets no new role", async (fixture) => {
   const swapped = await exportSwapped(fixture);
   for (const name of ["cp-3", "worker-1"]) fixture.losses.erasable.add(fixture.machine(name).id);
   fixture.machine("worker-1").shutDown();
@@ -129,7 +129,7 @@ scenario("the plan names an installation that waits for a deletion", async (fixt
   );
 }, { spares: 1 });
 
-scenario("a machine keeps its patch until it has left, and the sync waits", async (fixture) => {
+fullScenario("a machine keeps its patch until it has left, and the sync waits", async (fixture) => {
   const { id } = fixture.machine("worker-2");
   const template = await fixture.ctl("template export --cluster one");
   const patch = `---
@@ -185,7 +185,7 @@ scenario(
   SIZE,
 );
 
-scenario("a refused part of a sync does not hold the other machine", async (fixture) => {
+fullScenario("a refused part of a sync does not hold the other machine", async (fixture) => {
   const [plane, worker] = [fixture.machine("cp-3"), fixture.machine("worker-1")];
   const swapped = await exportSwapped(fixture);
   for (const { id } of [plane, worker]) fixture.losses.erasable.add(id);

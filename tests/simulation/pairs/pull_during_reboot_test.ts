@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 /** A Kubernetes upgrade pulls its images while a patch reboots a machine. @module */
 

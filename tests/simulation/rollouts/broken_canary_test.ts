@@ -50,7 +50,7 @@ Deno.test("the next worker gives up its slot for the rollback of the canary", as
   await expectHealed(cell);
 });
 
-Deno.test("an undo heals the canary if a pause has stopped its rollback", async () => {
+fullTest("an undo heals the canary if a pause has stopped its rollback", async () => {
   await using cell = await startBreaking();
   await untilReported(cell, "PatchRolledBack");
   await cell.site.user.pause();

@@ -4,6 +4,7 @@
 
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import { fullTest } from "../../support/full_tier.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { MINUTE_MS } from "../world/site.ts";
 import {
@@ -63,7 +64,7 @@ Deno.test("a health check that fails with another machine undoes no patch, and h
   await expectFinished(fixture);
 });
 
-Deno.test("a health check that fails at the end of an earlier drain undoes no patch", async () => {
+fullTest("a health check that fails at the end of an earlier drain undoes no patch", async () => {
   await using fixture = await startFixture({ ...SMALL, workers: 3 });
   const { site, world } = fixture;
   const node = world.nodes.get(fixture.machine("worker-3").id);
@@ -81,37 +82,43 @@ Deno.test("a health check that fails at the end of an earlier drain undoes no pa
   await expectFinished(fixture);
 });
 
-Deno.test("a health check that fails after the removal of another machine undoes no patch", async () => {
-  await using fixture = await startFixture({ ...SMALL, workers: 3 });
-  const { site } = fixture;
-  await addShopCheck(fixture, () => site.workers.length < 3);
-  await fixture.remove("worker-3");
-  await patchCanary(fixture, SYSCTL);
-  site.expect("the machine has not left yet", site.workers.length === 3);
-  await expectNoRollback(fixture, 5);
-  site.expect("the machine has left", site.workers.length === 2);
-});
+fullTest(
+  "a health check that fails after the removal of another machine undoes no patch",
+  async () => {
+    await using fixture = await startFixture({ ...SMALL, workers: 3 });
+    const { site } = fixture;
+    await addShopCheck(fixture, () => site.workers.length < 3);
+    await fixture.remove("worker-3");
+    await patchCanary(fixture, SYSCTL);
+    site.expect("the machine has not left yet", site.workers.length === 3);
+    await expectNoRollback(fixture, 5);
+    site.expect("the machine has left", site.workers.length === 2);
+  },
+);
 
-Deno.test("a harmful patch behind a removal stops as a suspect, and its undo ends that", async () => {
-  await using fixture = await startFixture({ ...SMALL, workers: 3 });
-  const { site, world } = fixture;
-  await addShopCheck(fixture, () => site.workers.some(hasPatch));
-  fixture.blockDrain("worker-3");
-  await fixture.remove("worker-3");
-  await fixture.nextCall("cordon");
-  await fixture.patch("tuning", REBOOTING, "--set workers");
-  await fixture.wait(1);
-  site.expect("the patch waits for the removal", !site.workers.some(hasPatch));
-  for (const node of world.nodes.values()) node.isProtected = false;
-  await untilSuspected(fixture);
-  await fixture.restartServer();
-  await expectNoRollback(fixture, 2);
-  await expectSuspected(fixture);
-  await fixture.ctl("rollout undo one/config --no-wait");
-  await site.until("no worker has the patch", () => !site.workers.some(hasPatch), 10 * MINUTE_MS);
-});
+fullTest(
+  "a harmful patch behind a removal stops as a suspect, and its undo ends that",
+  async () => {
+    await using fixture = await startFixture({ ...SMALL, workers: 3 });
+    const { site, world } = fixture;
+    await addShopCheck(fixture, () => site.workers.some(hasPatch));
+    fixture.blockDrain("worker-3");
+    await fixture.remove("worker-3");
+    await fixture.nextCall("cordon");
+    await fixture.patch("tuning", REBOOTING, "--set workers");
+    await fixture.wait(1);
+    site.expect("the patch waits for the removal", !site.workers.some(hasPatch));
+    for (const node of world.nodes.values()) node.isProtected = false;
+    await untilSuspected(fixture);
+    await fixture.restartServer();
+    await expectNoRollback(fixture, 2);
+    await expectSuspected(fixture);
+    await fixture.ctl("rollout undo one/config --no-wait");
+    await site.until("no worker has the patch", () => !site.workers.some(hasPatch), 10 * MINUTE_MS);
+  },
+);
 
-Deno.test("a Job that fails with another machine makes a patch a suspect", async () => {
+fullTest("a Job that fails with another machine makes a patch a suspect", async () => {
   await using fixture = await startFixture(SMALL);
   const { site, world } = fixture;
   await fixture.addHealthCheck("passing");
@@ -163,25 +170,28 @@ Deno.test("a health check that broken machines fail does not keep the undo from 
   );
 });
 
-Deno.test("the command fails if an uncertain failure follows the patch of the last machine", async () => {
-  await using fixture = await startFixture(SMALL);
-  const { site, world } = fixture;
-  const node = world.nodes.get(fixture.machine("worker-2").id);
-  await addShopCheck(fixture, () => {
-    // The drain of the other machine goes on as soon as the patch has arrived.
-    if (node && site.workers.some(hasPatch)) node.isProtected = false;
-    return node?.pods.has("application") === false;
-  });
-  fixture.blockDrain("worker-2");
-  await fixture.ctl("machine drain worker-2 --no-wait");
-  await fixture.wait(3);
-  await fixture.refused(
-    "patch create tuning --cluster one --machine worker-1 --file FILE --wait",
-    SYSCTL,
-  );
-  await expectSuspected(fixture);
-  await fixture.ctl("machine uncordon worker-2 --no-wait");
-  await fixture.wait(3);
-  await fixture.ctl("rollout status one --wait");
-  await expectNoRollback(fixture, 1);
-});
+fullTest(
+  "the command fails if an uncertain failure follows the patch of the last machine",
+  async () => {
+    await using fixture = await startFixture(SMALL);
+    const { site, world } = fixture;
+    const node = world.nodes.get(fixture.machine("worker-2").id);
+    await addShopCheck(fixture, () => {
+      // The drain of the other machine goes on as soon as the patch has arrived.
+      if (node && site.workers.some(hasPatch)) node.isProtected = false;
+      return node?.pods.has("application") === false;
+    });
+    fixture.blockDrain("worker-2");
+    await fixture.ctl("machine drain worker-2 --no-wait");
+    await fixture.wait(3);
+    await fixture.refused(
+      "patch create tuning --cluster one --machine worker-1 --file FILE --wait",
+      SYSCTL,
+    );
+    await expectSuspected(fixture);
+    await fixture.ctl("machine uncordon worker-2 --no-wait");
+    await fixture.wait(3);
+    await fixture.ctl("rollout status one --wait");
+    await expectNoRollback(fixture, 1);
+  },
+);

@@ -6,7 +6,7 @@ import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
-import { WITH_FULL_TIER } from "../../support/full_tier.ts";
+import { repetitions, WITH_FULL_TIER } from "../../support/full_tier.ts";
 import { LAYOUT } from "../world/cluster.ts";
 import type { Fixture } from "../world/fixture.ts";
 import type { Machine } from "../world/machine.ts";
@@ -73,7 +73,7 @@ scenario("an etcd flag restarts one member at a time, whatever the strategy", as
   expectNoReboot(fixture);
 }, ON_1_15);
 
-for (const controlPlanes of [1, 2, 3]) {
+for (const controlPlanes of repetitions([3, 2, 1])) {
   scenario(
     `a flag that breaks etcd stops at one of ${controlPlanes}, and is rolled back`,
     async (fixture) => {

@@ -24,7 +24,7 @@ import {
   SYSCTL,
 } from "./marked_patch.ts";
 import { wrapPorts } from "./scenario.ts";
-import { repetitions } from "../../support/full_tier.ts";
+import { fullTest, repetitions } from "../../support/full_tier.ts";
 
 const TIME_SERVER = `machine: {time: {servers: [ntp-${MARK}.example]}}`;
 const BAD_KUBELET = `machine: {kubelet: {extraArgs: {log-flush-frequency: "${MARK}"}}}`;
@@ -47,7 +47,7 @@ function answerTimeProbes(fixture: Fixture, answer: (machine: Machine) => string
   }));
 }
 
-Deno.test("a full etcd undoes no patch, and the rollout goes on when it has room", async () => {
+fullTest("a full etcd undoes no patch, and the rollout goes on when it has room", async () => {
   await using fixture = await startFixture({ workers: 2, spares: 0 });
   await patchCanary(fixture, SYSCTL);
   fixture.powerOff("cp-2");
@@ -58,7 +58,7 @@ Deno.test("a full etcd undoes no patch, and the rollout goes on when it has room
   await expectFinished(fixture);
 });
 
-Deno.test("a policy that begins to refuse probe pods leaves a patch untested", async () => {
+fullTest("a policy that begins to refuse probe pods leaves a patch untested", async () => {
   await using fixture = await startFixture(SMALL);
   const { site, world } = fixture;
   await patchCanary(fixture, SYSCTL);
@@ -68,7 +68,7 @@ Deno.test("a policy that begins to refuse probe pods leaves a patch untested", a
   site.expect("it has reached one worker", site.workers.filter(hasPatch).length === 1);
 });
 
-Deno.test("a CNI that starts no pod for 90 seconds after each boot undoes no patch", async () => {
+fullTest("a CNI that starts no pod for 90 seconds after each boot undoes no patch", async () => {
   await using fixture = await startFixture(SMALL);
   const { site, world } = fixture;
   for (const host of world.probePods.hosts) {
@@ -103,7 +103,7 @@ Deno.test("a time server that fails only with the patch undoes it", async () => 
   await expectRollback(fixture);
 });
 
-Deno.test("a probe that Talos does not answer undoes no patch", async () => {
+fullTest("a probe that Talos does not answer undoes no patch", async () => {
   await using fixture = await startFixture(SMALL);
   let isLost = true;
   await answerTimeProbes(fixture, (machine) => {
@@ -116,7 +116,7 @@ Deno.test("a probe that Talos does not answer undoes no patch", async () => {
   await expectFinished(fixture);
 });
 
-Deno.test("one failure of a probe does not last while the machine is unreachable", async () => {
+fullTest("one failure of a probe does not last while the machine is unreachable", async () => {
   await using fixture = await startFixture(SMALL);
   await answerTimeProbes(fixture, (machine) => {
     const isProbed = fixture.site.list(ConfigVerification).some(({ spec }) =>
@@ -172,20 +172,24 @@ for (const [component, version] of repetitions(Object.entries(UPGRADES))) {
   });
 }
 
-Deno.test("a patch is not blamed for a kubelet that fails while the probes take their baseline", async () => {
-  await using fixture = await startFixture(SMALL);
-  const { site } = fixture;
-  site.stepMs = 1_000;
-  await site.user.patch("tuning", SYSCTL);
-  const findHolder = () => site.list(MachineSetSlots).flatMap(({ spec }) => spec.slots)[0]?.machine;
-  await site.until("a machine gets a slot", () => findHolder() !== undefined);
-  site.expect("it has not got the patch yet", !site.workers.some(hasPatch));
-  fixture.crashKubelet(findHolder() ?? "");
-  site.stepMs = 4_000;
-  await expectCleared(fixture);
-});
+fullTest(
+  "a patch is not blamed for a kubelet that fails while the probes take their baseline",
+  async () => {
+    await using fixture = await startFixture(SMALL);
+    const { site } = fixture;
+    site.stepMs = 1_000;
+    await site.user.patch("tuning", SYSCTL);
+    const findHolder = () =>
+      site.list(MachineSetSlots).flatMap(({ spec }) => spec.slots)[0]?.machine;
+    await site.until("a machine gets a slot", () => findHolder() !== undefined);
+    site.expect("it has not got the patch yet", !site.workers.some(hasPatch));
+    fixture.crashKubelet(findHolder() ?? "");
+    site.stepMs = 4_000;
+    await expectCleared(fixture);
+  },
+);
 
-Deno.test("a patch is not blamed for a kubelet that fails during its drain", async () => {
+fullTest("a patch is not blamed for a kubelet that fails during its drain", async () => {
   await using fixture = await startFixture(SMALL);
   const { site } = fixture;
   fixture.blockDrain("worker-1", "worker-2");
@@ -216,7 +220,7 @@ Deno.test("a patch that breaks the kubelet is rolled back, also if its reply is 
   await expectRollback(fixture);
 });
 
-Deno.test("a patch that breaks more than a failed upgrade did is rolled back", async () => {
+fullTest("a patch that breaks more than a failed upgrade did is rolled back", async () => {
   await using fixture = await startFixture({ workers: 1, spares: 0 });
   const { site } = fixture;
   await fixture.ctl("cluster upgrade one --kubernetes 1.35.6 --no-wait");

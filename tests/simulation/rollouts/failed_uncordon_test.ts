@@ -9,7 +9,7 @@ import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts"
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { MINUTE_MS } from "../world/site.ts";
 import { NEXT } from "./operations.ts";
-import { repetitions } from "../../support/full_tier.ts";
+import { fullTest, repetitions } from "../../support/full_tier.ts";
 
 /** Lets Kubernetes refuse every uncordon, until the result is called. */
 async function refuseUncordons(fixture: Fixture): Promise<() => void> {
@@ -25,7 +25,7 @@ async function refuseUncordons(fixture: Fixture): Promise<() => void> {
   return () => void (isRefused = false);
 }
 
-for (const next of ["nothing", "another drain"]) {
+for (const next of repetitions(["nothing", "another drain"])) {
   Deno.test(`no second node is drained after a refused uncordon and ${next}`, async () => {
     await using fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 0 });
     const [{ site }, other] = [fixture, fixture.machine("worker-2")];
@@ -44,7 +44,7 @@ for (const next of ["nothing", "another drain"]) {
   });
 }
 
-Deno.test("a Talos upgrade stops at the first control plane that stays cordoned", async () => {
+fullTest("a Talos upgrade stops at the first control plane that stays cordoned", async () => {
   await using fixture = await startFixture({ controlPlanes: 3, workers: 0, spares: 0 });
   const { site, world } = fixture;
   const countCordoned = (): number =>
@@ -63,7 +63,7 @@ Deno.test("a Talos upgrade stops at the first control plane that stays cordoned"
   );
 });
 
-Deno.test("an upgrade does not succeed while its last node stays cordoned", async () => {
+fullTest("an upgrade does not succeed while its last node stays cordoned", async () => {
   await using fixture = await startFixture({ controlPlanes: 1, workers: 0, spares: 0 });
   fixture.losses.judgesDrains = false;
   const allowUncordons = await refuseUncordons(fixture);

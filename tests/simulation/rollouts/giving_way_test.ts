@@ -5,7 +5,7 @@
 
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { MINUTE_MS } from "../world/site.ts";
-import { repetitions } from "../../support/full_tier.ts";
+import { fullTest, repetitions } from "../../support/full_tier.ts";
 
 const SMALL = { controlPlanes: 1, workers: 2, spares: 0 };
 const SOON_MS = 4 * MINUTE_MS;
@@ -97,23 +97,29 @@ Deno.test("a paused upgrade makes way for a user's drain of its machine, and lif
   fixture.site.expect("it is never uncordoned", countCalls(fixture, worker, "uncordon") === 0);
 });
 
-Deno.test("a pause lifts neither the cordon of a user's drain nor that of a removal after it", async () => {
-  await using fixture = await startFixture(SMALL);
-  await blockInDrain(
-    fixture,
-    () => fixture.ctl("machine out-of-service worker-1 --reason disk --no-wait"),
-  );
-  await fixture.ctl("rollout pause one");
-  await fixture.wait(3);
-  await fixture.ctl("rollout resume one");
-  await fixture.remove("worker-1");
-  await fixture.wait(2);
-  await fixture.ctl("rollout pause one");
-  await fixture.wait(3);
-  fixture.site.expect("it is never uncordoned", countCalls(fixture, "worker-1", "uncordon") === 0);
-});
+fullTest(
+  "a pause lifts neither the cordon of a user's drain nor that of a removal after it",
+  async () => {
+    await using fixture = await startFixture(SMALL);
+    await blockInDrain(
+      fixture,
+      () => fixture.ctl("machine out-of-service worker-1 --reason disk --no-wait"),
+    );
+    await fixture.ctl("rollout pause one");
+    await fixture.wait(3);
+    await fixture.ctl("rollout resume one");
+    await fixture.remove("worker-1");
+    await fixture.wait(2);
+    await fixture.ctl("rollout pause one");
+    await fixture.wait(3);
+    fixture.site.expect(
+      "it is never uncordoned",
+      countCalls(fixture, "worker-1", "uncordon") === 0,
+    );
+  },
+);
 
-Deno.test("a removal that is paused while its hook runs returns the budget", async () => {
+fullTest("a removal that is paused while its hook runs returns the budget", async () => {
   await using fixture = await startFixture(SMALL);
   await fixture.addFailingHook("after");
   const { hooks, site } = fixture;
@@ -125,16 +131,19 @@ Deno.test("a removal that is paused while its hook runs returns the budget", asy
   await site.until("the other is drained", () => isCordoned(fixture, "worker-2"), 2 * SOON_MS);
 });
 
-Deno.test("a replica that stops the drain of a machine that is out of service lifts no cordon", async () => {
-  await using fixture = await startFixture({ ...SMALL, workers: 3 });
-  const { site } = fixture;
-  const { workloads } = await fixture.deployApplications();
-  const name = workloads.podsOf("web")[0]?.machine?.hostname ?? "";
-  workloads.hasConfigMap = false;
-  await fixture.ctl(`machine out-of-service ${name} --reason disk --power-off --no-wait`);
-  await site.until("the drain stops", () => site.waitCodes.includes("ReplicaNotReady"));
-  await fixture.wait(2);
-  workloads.hasConfigMap = true;
-  await site.until("the machine is shut down", () => fixture.machine(name).stage === "off");
-  site.expect("it is never uncordoned", countCalls(fixture, name, "uncordon") === 0);
-});
+fullTest(
+  "a replica that stops the drain of a machine that is out of service lifts no cordon",
+  async () => {
+    await using fixture = await startFixture({ ...SMALL, workers: 3 });
+    const { site } = fixture;
+    const { workloads } = await fixture.deployApplications();
+    const name = workloads.podsOf("web")[0]?.machine?.hostname ?? "";
+    workloads.hasConfigMap = false;
+    await fixture.ctl(`machine out-of-service ${name} --reason disk --power-off --no-wait`);
+    await site.until("the drain stops", () => site.waitCodes.includes("ReplicaNotReady"));
+    await fixture.wait(2);
+    workloads.hasConfigMap = true;
+    await site.until("the machine is shut down", () => fixture.machine(name).stage === "off");
+    site.expect("it is never uncordoned", countCalls(fixture, name, "uncordon") === 0);
+  },
+);

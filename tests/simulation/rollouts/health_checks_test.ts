@@ -9,6 +9,7 @@ import type { Fixture } from "../world/fixture.ts";
 import {
   addController,
   expectOutput,
+  fullScenario,
   has,
   listReached,
   publishImageSources,
@@ -83,7 +84,7 @@ scenario("a label that fails a check is rolled back at its first machine", async
   strictEqual(listReached(fixture, "suspect").length, 1);
 });
 
-scenario("a patch that fails a Job is rolled back at its first machine", async (fixture) => {
+fullScenario("a patch that fails a Job is rolled back at its first machine", async (fixture) => {
   const { site, world } = fixture;
   await fixture.addHealthCheck("passing");
   site.onStep.push(() => world.isJobFailing = site.workers.some(has("podPidsLimit")));
@@ -93,7 +94,7 @@ scenario("a patch that fails a Job is rolled back at its first machine", async (
   strictEqual(listReached(fixture, "podPidsLimit").length, 1);
 });
 
-scenario("a check and a Job that a cordon would fail let a patch pass", async (fixture) => {
+fullScenario("a check and a Job that a cordon would fail let a patch pass", async (fixture) => {
   const { site, world } = fixture;
   await fixture.addHealthCheck("passing");
   site.onStep.push(() => world.isJobFailing = world.nodes.values().some((node) => node.isCordoned));

@@ -7,7 +7,7 @@ import { type FixtureOptions, startFixture } from "../world/fixture.ts";
 import { listFaults } from "../world/health.ts";
 import type { Machine } from "../world/machine.ts";
 import { MINUTE_MS } from "../world/site.ts";
-import { repetitions } from "../../support/full_tier.ts";
+import { fullTest, repetitions } from "../../support/full_tier.ts";
 
 const SMALL: FixtureOptions = { controlPlanes: 1, workers: 2, spares: 0 };
 
@@ -55,26 +55,29 @@ Deno.test("without the Kubernetes API, a patch waits after its first worker", as
   await site.until("all get the patch", () => world.machines.every(hasPatch), 10 * MINUTE_MS);
 });
 
-Deno.test("a change whose only worker has failed and left calls a person, who can approve it", async () => {
-  await using fixture = await startFixture({ ...SMALL, workers: 1 });
-  const { site } = fixture;
-  await fixture.patch("tuning", SYSCTL);
-  await site.until("the worker gets the patch", () => site.workers.some(hasPatch));
-  fixture.kill("worker-1");
-  await fixture.wait(6);
-  await fixture.remove("worker-1");
-  await fixture.ctl("machine release worker-1");
-  await fixture.wait(2);
-  site.expect("the control plane lacks the patch", !site.controlPlanes.some(hasPatch));
-  const { output } = await fixture.runQuietly(["explain", "one", "-o", "json"]);
-  const { text, problems: [problem] } = JSON.parse(output);
-  site.expect(`a person is called: ${text}`, problem?.severity === "actionRequired");
-  await fixture.ctl(/rollout approve [\w-]+/.exec(text)?.[0] ?? text);
-  await site.until("the control plane gets it", () => site.controlPlanes.every(hasPatch));
-  await site.until("the cluster is healthy", () => listFaults(fixture).length === 0);
-});
+fullTest(
+  "a change whose only worker has failed and left calls a person, who can approve it",
+  async () => {
+    await using fixture = await startFixture({ ...SMALL, workers: 1 });
+    const { site } = fixture;
+    await fixture.patch("tuning", SYSCTL);
+    await site.until("the worker gets the patch", () => site.workers.some(hasPatch));
+    fixture.kill("worker-1");
+    await fixture.wait(6);
+    await fixture.remove("worker-1");
+    await fixture.ctl("machine release worker-1");
+    await fixture.wait(2);
+    site.expect("the control plane lacks the patch", !site.controlPlanes.some(hasPatch));
+    const { output } = await fixture.runQuietly(["explain", "one", "-o", "json"]);
+    const { text, problems: [problem] } = JSON.parse(output);
+    site.expect(`a person is called: ${text}`, problem?.severity === "actionRequired");
+    await fixture.ctl(/rollout approve [\w-]+/.exec(text)?.[0] ?? text);
+    await site.until("the control plane gets it", () => site.controlPlanes.every(hasPatch));
+    await site.until("the cluster is healthy", () => listFaults(fixture).length === 0);
+  },
+);
 
-Deno.test("a canary whose probe peer is removed stops no rollout", async () => {
+fullTest("a canary whose probe peer is removed stops no rollout", async () => {
   await using fixture = await startFixture({ ...SMALL, controlPlanes: 3 });
   const { site } = fixture;
   await fixture.patch("tuning", SYSCTL, "--set workers");

@@ -3,6 +3,7 @@
 // @tier ci
 
 import { doesNotMatch, match } from "node:assert/strict";
+import { fullTest } from "../../support/full_tier.ts";
 import { createCluster } from "../safety/cluster.ts";
 import { waitUntil } from "../safety/commands.ts";
 import { failLater } from "../safety/rollbacks.ts";
@@ -24,7 +25,7 @@ Deno.test("a rolled-back worker that waits for the budget leaves its slot to the
   site.base.expect("all workers recover", await waitUntil(site, 15 * MINUTE_MS, areHealthy));
 });
 
-Deno.test("explain offers no undo for a rollback of Kubernetes that fails", async () => {
+fullTest("explain offers no undo for a rollback of Kubernetes that fails", async () => {
   await using fixture = await startFixture({ controlPlanes: 1, workers: 1, spares: 0 });
   const { site } = fixture;
   const explainFailure = async (): Promise<string> => {
@@ -39,19 +40,22 @@ Deno.test("explain offers no undo for a rollback of Kubernetes that fails", asyn
   doesNotMatch(await explainFailure(), /rollout undo one\/kubernetes/);
 });
 
-Deno.test("explain offers no retry of a patch while its rollback has not repaired the machine", async () => {
-  await using fixture = await startFixture({ controlPlanes: 1, workers: 1, spares: 0 });
-  const { site } = fixture;
-  await fixture.patch("a", 'machine: {kubelet: {extraArgs: {v: "1"}}}', "--no-wait");
-  const name = await fixture.nextCall("configure", "worker");
-  fixture.crashKubelet(name);
-  await fixture.nextCall("configure", name);
-  await fixture.wait(3);
-  const advice = await fixture.ctl("explain one");
-  match(advice, /Reboot worker-1[^]*PatchRolledBack/);
-  doesNotMatch(advice, /rollout resume/);
-  fixture.machine(name).cutPower(5_000);
-  await site.until("it recovers", () => fixture.machine(name).isReady);
-  await fixture.wait(3);
-  match(await fixture.ctl("explain one"), /rollout resume one\/config/);
-});
+fullTest(
+  "explain offers no retry of a patch while its rollback has not repaired the machine",
+  async () => {
+    await using fixture = await startFixture({ controlPlanes: 1, workers: 1, spares: 0 });
+    const { site } = fixture;
+    await fixture.patch("a", 'machine: {kubelet: {extraArgs: {v: "1"}}}', "--no-wait");
+    const name = await fixture.nextCall("configure", "worker");
+    fixture.crashKubelet(name);
+    await fixture.nextCall("configure", name);
+    await fixture.wait(3);
+    const advice = await fixture.ctl("explain one");
+    match(advice, /Reboot worker-1[^]*PatchRolledBack/);
+    doesNotMatch(advice, /rollout resume/);
+    fixture.machine(name).cutPower(5_000);
+    await site.until("it recovers", () => fixture.machine(name).isReady);
+    await fixture.wait(3);
+    match(await fixture.ctl("explain one"), /rollout resume one\/config/);
+  },
+);

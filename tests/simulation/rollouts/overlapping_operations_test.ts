@@ -26,7 +26,7 @@ function untilUpgraded(fixture: Fixture, name: string): Promise<void> {
   return fixture.site.until(`${name} is upgraded`, isUpgraded, 30 * MINUTE_MS);
 }
 
-Deno.test("a Talos upgrade waits for a scale-down from three control planes to one", async () => {
+fullTest("a Talos upgrade waits for a scale-down from three control planes to one", async () => {
   await using fixture = await startFixture({ controlPlanes: 3, workers: 1, spares: 0 });
   const codes = watchCalls(fixture);
   for (const name of ["cp-2", "cp-3"]) fixture.losses.erasable.add(fixture.machine(name).id);
@@ -36,7 +36,7 @@ Deno.test("a Talos upgrade waits for a scale-down from three control planes to o
   deepStrictEqual([...codes], [], fixture.site.timeline);
 });
 
-Deno.test("a Talos upgrade waits for the replacement of the only control plane", async () => {
+fullTest("a Talos upgrade waits for the replacement of the only control plane", async () => {
   await using fixture = await startFixture({ controlPlanes: 1, workers: 1, spares: 1 });
   const codes = watchCalls(fixture);
   fixture.losses.erasable.add(fixture.machine("cp-1").id);
@@ -65,25 +65,30 @@ async function startWithoutWorker(): Promise<Fixture> {
   return fixture;
 }
 
-Deno.test("upgrades finish without a worker that is out of service, and reach it afterwards", async () => {
-  await using fixture = await startWithoutWorker();
-  const codes = watchCalls(fixture);
-  await fixture.ctl(`cluster upgrade one --talos ${NEXT.talos}`);
-  await fixture.wait(0.5);
-  const talos = fixture.site.list(Rollout).find(({ spec }) => spec.change?.revision === NEXT.talos);
-  deepStrictEqual(talos?.spec.outcome, Outcome.PARTIAL);
-  await fixture.ctl(`cluster upgrade one --kubernetes ${NEXT.kubernetes}`);
-  const worker = fixture.machine("worker-2");
-  worker.switchOn();
-  await fixture.ctl("machine return-to-service worker-2 --no-wait");
-  await untilUpgraded(fixture, "worker-2");
-  await fixture.site.until(
-    "the worker has the new kubelet",
-    () =>
-      Object.values(worker.config?.images ?? {}).every((each) => each.endsWith(NEXT.kubernetes)),
-  );
-  deepStrictEqual([...codes], [], fixture.site.timeline);
-});
+fullTest(
+  "upgrades finish without a worker that is out of service, and reach it afterwards",
+  async () => {
+    await using fixture = await startWithoutWorker();
+    const codes = watchCalls(fixture);
+    await fixture.ctl(`cluster upgrade one --talos ${NEXT.talos}`);
+    await fixture.wait(0.5);
+    const talos = fixture.site.list(Rollout).find(({ spec }) =>
+      spec.change?.revision === NEXT.talos
+    );
+    deepStrictEqual(talos?.spec.outcome, Outcome.PARTIAL);
+    await fixture.ctl(`cluster upgrade one --kubernetes ${NEXT.kubernetes}`);
+    const worker = fixture.machine("worker-2");
+    worker.switchOn();
+    await fixture.ctl("machine return-to-service worker-2 --no-wait");
+    await untilUpgraded(fixture, "worker-2");
+    await fixture.site.until(
+      "the worker has the new kubelet",
+      () =>
+        Object.values(worker.config?.images ?? {}).every((each) => each.endsWith(NEXT.kubernetes)),
+    );
+    deepStrictEqual([...codes], [], fixture.site.timeline);
+  },
+);
 
 fullTest(
   "a CA rotation that waits for a machine out of service calls at its deadline",
@@ -156,7 +161,7 @@ fullTest(
   },
 );
 
-Deno.test("a drain does not time out while the only control plane reboots", async () => {
+fullTest("a drain does not time out while the only control plane reboots", async () => {
   await using fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 0 });
   const { site, world } = fixture;
   await fixture.ctl("cluster set one --max-unavailable 2 --drain-timeout 1m");

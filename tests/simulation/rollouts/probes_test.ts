@@ -18,6 +18,7 @@ import { setOf } from "../world/world.ts";
 import { itemAt } from "./cell.ts";
 import {
   expectOutput,
+  fullScenario,
   has,
   listReached,
   scenario,
@@ -97,7 +98,7 @@ for (const [fields, mark, cause] of BAD_PATCHES) {
   }, RECENT);
 }
 
-scenario("a failed probe can be skipped", async (fixture) => {
+fullScenario("a failed probe can be skipped", async (fixture) => {
   await fixture.patch("time", DEAD_TIME_SERVER);
   await untilRolledBack(fixture, /the time probe fails/);
   await fixture.ctl("cluster set one --skip-probes time --no-wait");

@@ -8,7 +8,7 @@ import type { Remedy } from "../../../resources/reasons/remedy.ts";
 import { splitWords } from "../../../soulstack/hosts/ini.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { MINUTE_MS } from "../world/site.ts";
-import { repetitions } from "../../support/full_tier.ts";
+import { fullTest, repetitions } from "../../support/full_tier.ts";
 
 const LATE = "ProgressDeadlineExceeded";
 const SYSCTL = 'machine: {sysctls: {a: "1"}}';
@@ -102,7 +102,7 @@ const STALLS: Readonly<Record<string, (fixture: Fixture) => Promise<unknown>>> =
   },
 };
 
-for (const [operation, stall] of Object.entries(STALLS)) {
+for (const [operation, stall] of repetitions(Object.entries(STALLS))) {
   Deno.test(`${operation} calls for a person, who gets a remedy`, async () => {
     await using fixture = await startStuck("3m");
     await stall(fixture);
@@ -113,7 +113,7 @@ for (const [operation, stall] of Object.entries(STALLS)) {
   });
 }
 
-Deno.test("the deadline ends a command that waits", async () => {
+fullTest("the deadline ends a command that waits", async () => {
   await using fixture = await startStuck("2m");
   const drain = await fixture.run(["machine", "drain", "worker-1"]);
   match(drain.output, /needs a person: .*storage/);
@@ -149,7 +149,7 @@ Deno.test("a held operation calls nobody, and has its whole time again afterward
   }
 });
 
-Deno.test("a closed maintenance window calls nobody", async () => {
+fullTest("a closed maintenance window calls nobody", async () => {
   await using fixture = await startStuck("2m");
   await fixture.site.user.openWindow(1_000);
   await fixture.wait(1);
@@ -171,17 +171,20 @@ Deno.test("the time in which the server is down does not count", async () => {
   await callsWithin(fixture, 3);
 });
 
-Deno.test("a rollout that is slow but advances calls nobody, and neither do those behind it", async () => {
-  await using fixture = await startFixture({ ...SMALL, workers: 3 });
-  await fixture.ctl("cluster set one --progress-deadline 3m");
-  const { world, world: { nowMs: startMs } } = fixture;
-  await fixture.ctl("cluster upgrade one --talos 1.13.10 --kubernetes 1.35.1 --no-wait");
-  await fixture.patch("sysctl", SYSCTL, "--no-wait");
-  fixture.site.onStep.push(() => fixture.site.expect("nobody is called", !isLate(fixture)));
-  fixture.commandTimeoutMinutes = 60;
-  await fixture.ctl("rollout status one");
-  ok(world.nowMs - startMs > 6 * MINUTE_MS, "the rollouts outlast the deadline");
-});
+fullTest(
+  "a rollout that is slow but advances calls nobody, and neither do those behind it",
+  async () => {
+    await using fixture = await startFixture({ ...SMALL, workers: 3 });
+    await fixture.ctl("cluster set one --progress-deadline 3m");
+    const { world, world: { nowMs: startMs } } = fixture;
+    await fixture.ctl("cluster upgrade one --talos 1.13.10 --kubernetes 1.35.1 --no-wait");
+    await fixture.patch("sysctl", SYSCTL, "--no-wait");
+    fixture.site.onStep.push(() => fixture.site.expect("nobody is called", !isLate(fixture)));
+    fixture.commandTimeoutMinutes = 60;
+    await fixture.ctl("rollout status one");
+    ok(world.nowMs - startMs > 6 * MINUTE_MS, "the rollouts outlast the deadline");
+  },
+);
 
 Deno.test("a failed hook calls at once", async () => {
   await using fixture = await startFixture(SMALL);
@@ -192,7 +195,7 @@ Deno.test("a failed hook calls at once", async () => {
   deepStrictEqual([first?.code, first?.severity], ["HookFailed", "actionRequired"]);
 });
 
-Deno.test("a restore of etcd whose machine dies calls for a person", async () => {
+fullTest("a restore of etcd whose machine dies calls for a person", async () => {
   await using fixture = await startFixture({ workers: 1, spares: 0 });
   await fixture.ctl("cluster set one --progress-deadline 3m");
   fixture.losses.acceptsDataLoss = fixture.losses.acceptsOutage = true;
@@ -207,19 +210,22 @@ Deno.test("a restore of etcd whose machine dies calls for a person", async () =>
   match(output, /needs a person: .*restoring etcd made no progress for 3m/);
 });
 
-Deno.test("the removal of a machine that a restored server cannot read calls for a person", async () => {
-  await using fixture = await startFixture(SMALL);
-  await fixture.ctl("cluster set one --progress-deadline 3m");
-  const restore = fixture.backUpServer();
-  fixture.kill("worker-2");
-  await restore();
-  await fixture.wait(2);
-  await fixture.ctl("rollout resume one");
-  await fixture.remove("worker-2");
-  await callsWithin(fixture, 5);
-});
+fullTest(
+  "the removal of a machine that a restored server cannot read calls for a person",
+  async () => {
+    await using fixture = await startFixture(SMALL);
+    await fixture.ctl("cluster set one --progress-deadline 3m");
+    const restore = fixture.backUpServer();
+    fixture.kill("worker-2");
+    await restore();
+    await fixture.wait(2);
+    await fixture.ctl("rollout resume one");
+    await fixture.remove("worker-2");
+    await callsWithin(fixture, 5);
+  },
+);
 
-Deno.test("a stopped drain calls at once", async () => {
+fullTest("a stopped drain calls at once", async () => {
   await using fixture = await startFixture(SMALL);
   const { workloads } = await fixture.deployApplications();
   workloads.hasConfigMap = false;
@@ -233,7 +239,7 @@ Deno.test("a stopped drain calls at once", async () => {
   ok(!isLate(fixture));
 });
 
-Deno.test("the deadline ends the creation of a cluster, and names its cause", async () => {
+fullTest("the deadline ends the creation of a cluster, and names its cause", async () => {
   await using fixture = await startFixture({ ...SMALL, workers: 0, spares: 1 });
   // The first cluster has the only port of the load balancer.
   fixture.site.extraAdapters = () => ({
@@ -253,22 +259,25 @@ Deno.test("the deadline ends the creation of a cluster, and names its cause", as
   match(text, /^Action required: all load balancer ports[^]*made no progress for 30m/);
 });
 
-Deno.test("the deadline covers the last step of a Kubernetes upgrade, and names its error", async () => {
-  await using fixture = await startFixture(SMALL);
-  await fixture.ctl("cluster set one --progress-deadline 10m");
-  fixture.world.rendersManifests = false;
-  await fixture.ctl("cluster upgrade one --kubernetes 1.35.1 --no-wait");
-  await callsWithin(fixture, 30);
-  match(
-    (await explain(fixture)).text,
-    /^Action required: .*has not rendered them yet[^]*bootstrap manifests made no progress for 10m/,
-  );
-  fixture.world.rendersManifests = true;
-  await fixture.site.until("the call ends", () => !isLate(fixture), 3 * MINUTE_MS);
-  await staysQuiet(fixture, 15);
-});
+fullTest(
+  "the deadline covers the last step of a Kubernetes upgrade, and names its error",
+  async () => {
+    await using fixture = await startFixture(SMALL);
+    await fixture.ctl("cluster set one --progress-deadline 10m");
+    fixture.world.rendersManifests = false;
+    await fixture.ctl("cluster upgrade one --kubernetes 1.35.1 --no-wait");
+    await callsWithin(fixture, 30);
+    match(
+      (await explain(fixture)).text,
+      /^Action required: .*has not rendered them yet[^]*bootstrap manifests made no progress for 10m/,
+    );
+    fixture.world.rendersManifests = true;
+    await fixture.site.until("the call ends", () => !isLate(fixture), 3 * MINUTE_MS);
+    await staysQuiet(fixture, 15);
+  },
+);
 
-Deno.test("a rotation of the Talos CA ends, and leaves only the new CA", async () => {
+fullTest("a rotation of the Talos CA ends, and leaves only the new CA", async () => {
   await using fixture = await startFixture(SMALL);
   const listTrusted = () => fixture.world.machines.map(({ config }) => config?.talosTrust.trusts);
   const [old = ""] = listTrusted();

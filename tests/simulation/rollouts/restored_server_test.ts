@@ -6,7 +6,7 @@
 import { deepStrictEqual, doesNotMatch, match, rejects } from "node:assert/strict";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { MINUTE_MS } from "../world/site.ts";
-import { repetitions } from "../../support/full_tier.ts";
+import { fullTest, repetitions } from "../../support/full_tier.ts";
 
 const SMALL = { controlPlanes: 1, workers: 2, spares: 0 };
 const UPGRADE = "cluster upgrade one --talos 1.13.10 --no-wait";
@@ -50,7 +50,7 @@ Deno.test("a rollout that has ended or has its own pause keeps no restored clust
   doesNotMatch(await fixture.ctl("explain one"), /restored/);
 });
 
-for (const verb of ["uncordon", "cordon"]) {
+for (const verb of repetitions(["uncordon", "cordon"])) {
   Deno.test(`a node that was drained since the backup uses the budget until "machine ${verb}"`, async () => {
     await using fixture = await startFixture(SMALL);
     const [{ site }, other] = [fixture, fixture.machine("worker-2")];
@@ -84,27 +84,33 @@ async function removeAfterCordons(fixture: Fixture, cordoned: string[]): Promise
   await fixture.wait(2);
 }
 
-Deno.test("an unknown cordon uses the budget until the removal of its machine takes it over", async () => {
-  await using fixture = await startFixture({ ...SMALL, workers: 3 });
-  await removeAfterCordons(fixture, ["worker-2"]);
-  deepStrictEqual(fixture.site.calls.to(fixture.machine("worker-1"), "cordon"), []);
-  doesNotMatch(await fixture.ctl("explain one"), /restored/);
-  match(await fixture.refused("machine uncordon worker-2"), /leaving[^]*--cancel/);
-});
+fullTest(
+  "an unknown cordon uses the budget until the removal of its machine takes it over",
+  async () => {
+    await using fixture = await startFixture({ ...SMALL, workers: 3 });
+    await removeAfterCordons(fixture, ["worker-2"]);
+    deepStrictEqual(fixture.site.calls.to(fixture.machine("worker-1"), "cordon"), []);
+    doesNotMatch(await fixture.ctl("explain one"), /restored/);
+    match(await fixture.refused("machine uncordon worker-2"), /leaving[^]*--cancel/);
+  },
+);
 
-Deno.test("an unknown cordon uses the budget again when the removal of its machine is canceled", async () => {
-  await using fixture = await startFixture({ ...SMALL, workers: 3 });
-  const [{ site }, other] = [fixture, fixture.machine("worker-1")];
-  await removeAfterCordons(fixture, ["worker-2"]);
-  await fixture.ctl("machine wipe worker-2 --cancel");
-  const isCordoned = (): boolean => site.calls.to(other, "cordon").length > 0;
-  await site.keeps("no second node is cordoned", () => !isCordoned(), 3 * MINUTE_MS);
-  match(await fixture.ctl("explain one"), /batuta ctl machine uncordon /);
-  await fixture.ctl("machine uncordon worker-2");
-  await site.until("the other removal goes on", isCordoned, 3 * MINUTE_MS);
-});
+fullTest(
+  "an unknown cordon uses the budget again when the removal of its machine is canceled",
+  async () => {
+    await using fixture = await startFixture({ ...SMALL, workers: 3 });
+    const [{ site }, other] = [fixture, fixture.machine("worker-1")];
+    await removeAfterCordons(fixture, ["worker-2"]);
+    await fixture.ctl("machine wipe worker-2 --cancel");
+    const isCordoned = (): boolean => site.calls.to(other, "cordon").length > 0;
+    await site.keeps("no second node is cordoned", () => !isCordoned(), 3 * MINUTE_MS);
+    match(await fixture.ctl("explain one"), /batuta ctl machine uncordon /);
+    await fixture.ctl("machine uncordon worker-2");
+    await site.until("the other removal goes on", isCordoned, 3 * MINUTE_MS);
+  },
+);
 
-Deno.test("a person can lift the unknown cordon of a machine whose removal waits", async () => {
+fullTest("a person can lift the unknown cordon of a machine whose removal waits", async () => {
   await using fixture = await startFixture({ ...SMALL, workers: 3 });
   await removeAfterCordons(fixture, ["worker-1", "worker-2"]);
   match(await fixture.ctl("explain one"), /batuta ctl machine uncordon /);

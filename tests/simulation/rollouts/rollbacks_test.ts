@@ -20,6 +20,7 @@ import {
   addController,
   BAD_KUBELET,
   expectOutput,
+  fullScenario,
   has,
   listReached,
   push,
@@ -48,7 +49,7 @@ function readPatch({ site }: Fixture): string {
   return itemAt(site.list(ConfigPatch), 0).spec.data;
 }
 
-scenario(
+fullScenario(
   "a late rollback spares the other worker, and a new one joins without the patch",
   async (fixture) => {
     const { site } = fixture;
@@ -120,7 +121,7 @@ scenario(
   },
 );
 
-scenario(
+fullScenario(
   "explain names the failed patch alone, whose undo changes one machine",
   async (fixture) => {
     const { site } = fixture;
@@ -159,7 +160,7 @@ scenario(
   },
 );
 
-scenario(
+fullScenario(
   "a patch from git is rolled back without drift, and the next commit ends that",
   async (fixture) => {
     const { site } = fixture;

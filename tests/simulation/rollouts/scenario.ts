@@ -16,6 +16,7 @@ import { formatSources } from "../../../resources/cluster/image_sources.ts";
 import { ANNOTATION_IMAGE_SOURCES } from "../../../resources/labels.ts";
 import { FeaturesConfig } from "../../../resources/system/server.ts";
 import { put } from "../../../server/changes/testing.ts";
+import { WITH_FULL_TIER } from "../../support/full_tier.ts";
 import type { Answer, CtlResult } from "../cli/ctl.ts";
 import { INSTALL_IMAGES, type Ports } from "../server/ports.ts";
 import { type Fixture, type FixtureOptions, startFixture } from "../world/fixture.ts";
@@ -44,6 +45,9 @@ export function scenario(
     await run(fixture);
   });
 }
+
+/** Like {@linkcode scenario}, in the tier `full`. */
+export const fullScenario: typeof scenario = WITH_FULL_TIER ? scenario : () => {};
 
 /** Whether a machine's configuration contains the text. */
 export function has(text: string): (machine: Machine) => boolean {

@@ -9,7 +9,15 @@ import { HealthGateFailure } from "../../../resources/config/health_gate_failure
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
 import type { Fixture } from "../world/fixture.ts";
-import { BAD_KUBELET, expectOutput, has, push, scenario, settle } from "./scenario.ts";
+import {
+  BAD_KUBELET,
+  expectOutput,
+  fullScenario,
+  has,
+  push,
+  scenario,
+  settle,
+} from "./scenario.ts";
 
 const EXTENSIONS = `metadata:
   type: ExtensionsConfigurations.omni.sidero.dev
@@ -63,7 +71,7 @@ scenario(
   },
 );
 
-scenario("a move back heals a machine that its new set has broken", async (fixture) => {
+fullScenario("a move back heals a machine that its new set has broken", async (fixture) => {
   const { site } = fixture;
   const [moved, isBad] = [fixture.machine("worker-1"), has("no-such-value")];
   await moveToNewSet(fixture);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier ci
+// @tier full
 
 import { match } from "node:assert/strict";
 import { SiteRevision } from "../../../resources/site/site.ts";

@@ -6,6 +6,7 @@ import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import type { Remedy } from "../../../resources/reasons/remedy.ts";
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { phaseWordOf } from "../../../resources/staged_upgrades/summary.ts";
+import { fullTest } from "../../support/full_tier.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { MINUTE_MS } from "../world/site.ts";
 import { has, wrapPorts } from "./scenario.ts";
@@ -47,7 +48,7 @@ async function explain(fixture: Fixture, ...target: string[]) {
   return { text, steps: problems[0]?.remedies.map(({ action, args }) => args.join(" ") || action) };
 }
 
-Deno.test("a health check that fails before a staged patch does not stop it", async () => {
+fullTest("a health check that fails before a staged patch does not stop it", async () => {
   await using fixture = await startWithCheck(() => 503);
   await fixture.ctl(`${PATCH} --no-wait`, SYSCTL);
   await fixture.site.until("it completes", () => phaseOf(fixture) === "completed", 10 * MINUTE_MS);
@@ -73,7 +74,7 @@ Deno.test("a health check without an answer ends the wait, and calls for a perso
   match((await explain(fixture, "one")).text, /^(?!Action required)/);
 });
 
-Deno.test("a stalled drain ends the wait for a staged Talos upgrade", async () => {
+fullTest("a stalled drain ends the wait for a staged Talos upgrade", async () => {
   await using fixture = await startWithCheck(() => 200);
   fixture.blockDrain("worker-1");
   fixture.commandTimeoutMinutes = 20;
@@ -90,7 +91,7 @@ Deno.test("a stalled drain ends the wait for a staged Talos upgrade", async () =
   strictEqual(fixture.site.workers.every(has("suspect")), true);
 });
 
-Deno.test("a staged upgrade whose canary was deleted ends with the printed commands", async () => {
+fullTest("a staged upgrade whose canary was deleted ends with the printed commands", async () => {
   await using fixture = await startFixture({ controlPlanes: 1, workers: 1, spares: 0 });
   await fixture.ctl("cluster set one --deletion-protection off");
   await fixture.ctl(`${PATCH} --no-wait`, SYSCTL);

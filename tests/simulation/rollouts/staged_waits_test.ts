@@ -4,6 +4,7 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { phaseWordOf } from "../../../resources/staged_upgrades/summary.ts";
+import { repetitions } from "../../support/full_tier.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 
 type Case = readonly [strike: (fixture: Fixture) => unknown, isFailing: boolean];
@@ -14,7 +15,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "a pause": [(fixture) => fixture.ctl("rollout pause one --no-wait"), false],
 };
 
-for (const [name, [strike, isFailing]] of Object.entries(CASES)) {
+for (const [name, [strike, isFailing]] of repetitions(Object.entries(CASES))) {
   Deno.test(`${name} ${isFailing ? "starts to fail" : "only blocks"} a staged upgrade`, async () => {
     await using fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 0 });
     await fixture.addHealthCheck("passing");

@@ -50,8 +50,8 @@ const ROWS = Object.keys(OPERATIONS) as OperationName[];
 
 for (const [row, operation] of ROWS.entries()) {
   for (const [column, [event, expectation]] of Object.entries(EVENTS).entries()) {
-    // The required run has the row that takes every step of a rollout, and a diagonal.
-    const isRequired = operation === "patch that reboots" || column % ROWS.length === row;
+    // The required run has the row that takes every step of a rollout, and a cell of each other.
+    const isRequired = operation === "patch that reboots" || column === row;
     const test = isRequired ? Deno.test : fullTest;
     test(`${operation}: ${event}`, async () => {
       const isOneEnough = CONTROL_PLANES_FIRST.includes(operation) &&
@@ -60,7 +60,7 @@ for (const [row, operation] of ROWS.entries()) {
       await expectation(cell);
     });
   }
-  const test = OPERATIONS[operation].reboots > 0 ? Deno.test : fullTest;
+  const test = operation === "patch that reboots" ? Deno.test : fullTest;
   test(`${operation}: a DaemonSet needs an evicted pod`, async () => {
     await using cell = await startCell(operation, { controlPlanes: 1, workers: 1 });
     await daemonSetNeedsEvictedPod(cell);
@@ -117,7 +117,7 @@ Deno.test("plain patch: another patch rolls out while it is held", async () => {
   );
 });
 
-for (const [when, count] of [["at once", 1], ["late", 2]] as const) {
+for (const [when, count] of repetitions([["at once", 1], ["late", 2]] as const)) {
   Deno.test(`CA rotation: the pod restarts stop if a machine fails ${when}`, async () => {
     await using cell = await startCell("CA rotation", { controlPlanes: 1 });
     const { site } = cell;

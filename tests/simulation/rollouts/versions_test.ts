@@ -11,7 +11,7 @@ import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade
 import { OfferedTalosVersion, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import type { Fixture } from "../world/fixture.ts";
 import { MINUTE_MS } from "../world/site.ts";
-import { expectOutput, has, scenario, settle } from "./scenario.ts";
+import { expectOutput, fullScenario, has, scenario, settle } from "./scenario.ts";
 
 const ALONE = { workers: 0 };
 const FAILED = { outcome: "failed" } as const;
@@ -110,7 +110,7 @@ scenario(
   ALONE,
 );
 
-scenario(
+fullScenario(
   "a staged upgrade crosses two minor versions, and waits for a health check",
   async (fixture) => {
     const { site, world } = fixture;

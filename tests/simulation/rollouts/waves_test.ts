@@ -93,7 +93,7 @@ Deno.test("the user's disruption budget limits the waves of a change that is not
   strictEqual(Math.max(...site.waves), 1);
 });
 
-Deno.test("a revert reaches all failed workers of a wave at once", async () => {
+fullTest("a revert reaches all failed workers of a wave at once", async () => {
   await using site = await start(20);
   await site.publish(LABEL);
   await site.run(() => site.having(LABEL).length === 11);
