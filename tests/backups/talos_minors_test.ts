@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 /** Restores and restarts of etcd on the Talos minors that differ in its life cycle. @module */
 
@@ -13,7 +14,6 @@ import { RotateTalosCA } from "../../resources/rotation/rotation.ts";
 import { LAST_KNOWN_MINOR } from "../../resources/talos/minors.ts";
 import { type BackupSite, startBackupSite } from "../support/backup_site.ts";
 import { CLUSTER } from "../support/emulated_cluster.ts";
-import { fullTest } from "../support/full_tier.ts";
 import { listResources } from "../support/server_process.ts";
 import { mark, names, recovers, restoresByNewSet, restoresInPlace } from "./restore_steps.ts";
 
@@ -70,7 +70,7 @@ Deno.test("etcd is restored on Talos 1.15", async () => {
   await backUpAndRestore(site);
 });
 
-fullTest("etcd starts from a bootstrapSpec, and is recovered, on Talos 1.15", async () => {
+Deno.test("etcd starts from a bootstrapSpec, and is recovered, on Talos 1.15", async () => {
   await using cleanup = new AsyncDisposableStack();
   const site = await start(cleanup, 3, { talos: "1.15.0" });
   await backUpAndRestore(site);
@@ -78,7 +78,7 @@ fullTest("etcd starts from a bootstrapSpec, and is recovered, on Talos 1.15", as
   await recovers(site);
 });
 
-fullTest("Talos 1.15 restarts etcd in turn, and a flag that it denies is rolled back", async () => {
+Deno.test("Talos 1.15 restarts etcd in turn, and a flag that it denies is rolled back", async () => {
   await using cleanup = new AsyncDisposableStack();
   const site = await start(cleanup, 3, { talos: "1.15.0" });
   const boots = site.controlPlanes.map(({ bootId }) => bootId);
@@ -97,7 +97,7 @@ fullTest("Talos 1.15 restarts etcd in turn, and a flag that it denies is rolled 
   deepStrictEqual(site.controlPlanes.map(({ bootId }) => bootId), boots);
 });
 
-fullTest("etcd is restored while the control planes run Talos 1.14 and 1.15", async () => {
+Deno.test("etcd is restored while the control planes run Talos 1.14 and 1.15", async () => {
   await using cleanup = new AsyncDisposableStack();
   const site = await start(cleanup, 3, {
     talos: "1.14.0",
@@ -117,7 +117,7 @@ fullTest("etcd is restored while the control planes run Talos 1.14 and 1.15", as
   deepStrictEqual(new Set(listVersions()), new Set(["v1.14.0", "v1.15.0"]));
 });
 
-fullTest(
+Deno.test(
   "an unknown Talos is refused restores and CA rotations, and stays manageable",
   async () => {
     const talos = `1.${LAST_KNOWN_MINOR + 1}.0`;

@@ -9,7 +9,7 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { SEED } from "../../lib/base/testing_seed.ts";
+import { caseCount, SEED } from "../../lib/base/testing_seed.ts";
 import { bundleToYaml, generateBundle } from "../../talos/config/secrets/bundle.ts";
 import { parseContract } from "../../talos/config/contract.ts";
 import { generateConfig } from "../../talos/config/generate/generate.ts";
@@ -18,7 +18,7 @@ import { applyPatches } from "../../talos/config/patch/patch.ts";
 import { askMachinery, buildMachinery, type Question } from "./machinery.ts";
 
 /** Random option sets of a run. */
-const OPTION_SETS = 20;
+const OPTION_SETS = caseCount(5, 20);
 
 const build = await buildMachinery();
 const program = build.program;

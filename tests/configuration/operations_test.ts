@@ -8,6 +8,7 @@ import assert from "node:assert/strict";
 import { parseAllDocuments } from "yaml";
 import { CodedError } from "../../lib/base/errors.ts";
 import { type Operation, runOperation } from "../../talos/config/operation.ts";
+import { WITH_FULL_TIER } from "../support/full_tier.ts";
 import { type Answer, askMachinery, buildMachinery, makeTalosBundle } from "./machinery.ts";
 import { JSON_PATCHES, MERGED } from "./operation_patches.ts";
 
@@ -56,7 +57,7 @@ function essence(given: Answer, patch: string): object {
   return { ...texts, warnings, validationError };
 }
 
-for (const { contract, machineType, mode, strict } of BASES) {
+for (const { contract, machineType, mode, strict } of BASES.slice(WITH_FULL_TIER ? 0 : -3)) {
   Deno.test({
     name: `operations on a ${machineType} of ${contract} give what Talos's library gives${NOTE}`,
     ignore: program === undefined,

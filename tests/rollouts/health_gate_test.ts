@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Patches that break a component reach one machine only, and their revert reaches that machine.
 // The stabilization period is 0s throughout: evidence has to stop the rollout, not a timer.
@@ -10,7 +11,6 @@ import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts
 import { ANNOTATION_NOT_READY_REASON } from "../../resources/labels.ts";
 import { within } from "../support/server_process.ts";
 import { DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
-import { WITH_FULL_TIER } from "../support/full_tier.ts";
 
 const MISTAKE = "no-such-value";
 const BAD_API_SERVER = `cluster: {apiServer: {extraArgs: {log-flush-frequency: ${MISTAKE}}}}\n`;
@@ -60,8 +60,6 @@ Deno.test("a bad patch stops at one machine of each set, with discovery off", as
     await site.settled(() => all.every(isHealthy) && all.every(has("unrelated")));
     deepStrictEqual([ofPlanes.reached.size, ofWorkers.reached.size], [1, 1]);
   });
-
-  if (!WITH_FULL_TIER) return;
 
   await t.step("an audit policy that Talos accepts but cannot render", async () => {
     using spread = watchSpread(planes);

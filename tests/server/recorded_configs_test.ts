@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { parse } from "yaml";

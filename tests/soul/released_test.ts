@@ -6,10 +6,15 @@ import { fileURLToPath } from "node:url";
 import { recordingTest } from "../../lib/base/testing_recordings.ts";
 import { runProgram } from "../../soulstack/soul/host/programs.ts";
 import { openFolder } from "../../soulstack/soul/testing.ts";
+import { repetitions } from "../support/full_tier.ts";
 import { BATUTA } from "../support/program.ts";
 import { writeFiles } from "../support/write_files.ts";
 
-for (const [place, state] of [["home", []], ["state file", ["--state=state.json"]]] as const) {
+for (
+  const [place, state] of repetitions(
+    [["home", []], ["state file", ["--state=state.json"]]] as const,
+  )
+) {
   recordingTest(
     `a task that soulctl 0.4.0 left pending with its ${place} runs once`,
     "data/released/e11197b1/keeper/without-keeper",
@@ -59,7 +64,7 @@ const JOURNALS = [
   },
 ];
 
-for (const { root, flag, place, work } of JOURNALS) {
+for (const { root, flag, place, work } of repetitions(JOURNALS)) {
   recordingTest(
     `the work that soulctl 0.5.0 left open with ${flag} is listed, and runs once`,
     "data/released/33d53ab5/keeper/without-keeper",

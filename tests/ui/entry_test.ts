@@ -116,5 +116,7 @@ fullTest(
   },
 );
 
-Deno.test("a lab run from source serves its UI at the address that it prints", () =>
-  visitLab([Deno.execPath(), "run", ...PERMISSIONS, `${ROOT}/main.ts`]));
+fullTest(
+  "a lab run from source serves its UI at the address that it prints",
+  () => visitLab([Deno.execPath(), "run", ...PERMISSIONS, `${ROOT}/main.ts`]),
+);
