@@ -58,32 +58,35 @@ fullTest(
   },
 );
 
-Deno.test("the removal of a machine that is off is blocked at once, and its return has a loss", async () => {
-  await using fixture = await startFixture(SMALL);
-  const { site, world } = fixture;
-  const look = async () => {
-    const problems = await explainCluster(world.state, CLUSTER, world.nowMs);
-    const powerOn = problems.flatMap(({ remedies }) => remedies)
-      .filter(({ action }) => action === "powerOn");
-    return {
-      isBlocked: problems.some(({ code }) => code === "RemovalBlocked"),
-      loses: [...new Set(powerOn.map(({ loses }) => loses))],
-      kept: (await readRows(fixture)).flatMap((row) => row.isRemovalCancelable ? row.name : []),
+fullTest(
+  "the removal of a machine that is off is blocked at once, and its return has a loss",
+  async () => {
+    await using fixture = await startFixture(SMALL);
+    const { site, world } = fixture;
+    const look = async () => {
+      const problems = await explainCluster(world.state, CLUSTER, world.nowMs);
+      const powerOn = problems.flatMap(({ remedies }) => remedies)
+        .filter(({ action }) => action === "powerOn");
+      return {
+        isBlocked: problems.some(({ code }) => code === "RemovalBlocked"),
+        loses: [...new Set(powerOn.map(({ loses }) => loses))],
+        kept: (await readRows(fixture)).flatMap((row) => row.isRemovalCancelable ? row.name : []),
+      };
     };
-  };
-  fixture.powerOff("worker-1");
-  await fixture.wait(2);
-  deepStrictEqual(await look(), { isBlocked: false, loses: ["nothing"], kept: [] });
+    fixture.powerOff("worker-1");
+    await fixture.wait(2);
+    deepStrictEqual(await look(), { isBlocked: false, loses: ["nothing"], kept: [] });
 
-  await fixture.remove("worker-1");
-  for (let turn = 0; turn < 100 && !(await look()).isBlocked; turn++) await site.step();
-  const loses = ["/var on worker-1, which the removal then wipes, unless you cancel that first"];
-  deepStrictEqual(await look(), { isBlocked: true, loses, kept: ["worker-1"] });
-  const { operations: [card] } = await readProgress(fixture);
-  strictEqual(card?.phase, "blocked");
-  deepStrictEqual(card.actions.map(({ label }) => label), ["Release worker-1", "Keep worker-1"]);
-  deepStrictEqual((await readProblems(fixture)).map(({ isFault }) => isFault), [true]);
-});
+    await fixture.remove("worker-1");
+    for (let turn = 0; turn < 100 && !(await look()).isBlocked; turn++) await site.step();
+    const loses = ["/var on worker-1, which the removal then wipes, unless you cancel that first"];
+    deepStrictEqual(await look(), { isBlocked: true, loses, kept: ["worker-1"] });
+    const { operations: [card] } = await readProgress(fixture);
+    strictEqual(card?.phase, "blocked");
+    deepStrictEqual(card.actions.map(({ label }) => label), ["Release worker-1", "Keep worker-1"]);
+    deepStrictEqual((await readProblems(fixture)).map(({ isFault }) => isFault), [true]);
+  },
+);
 
 Deno.test("a waiting wipe is canceled on its card, and by the undo of its change", async () => {
   await using fixture = await startFixture(SMALL);

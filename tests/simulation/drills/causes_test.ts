@@ -39,7 +39,7 @@ function upgradeByHand(fixture: Fixture, version: string): void {
   machine.reboot();
 }
 
-drill("the workers reach the server, but no control plane", (fixture) => {
+fullDrill("the workers reach the server, but no control plane", (fixture) => {
   isolate(fixture, "worker-1", "worker-2");
 }, ONE_STEP);
 
@@ -66,7 +66,7 @@ fullDrill("a worker boots without a time server", async (fixture) => {
   );
 }, ONE_STEP);
 
-drill("talosctl upgrades a worker", (fixture) => upgradeByHand(fixture, "1.13.10"), ONE_STEP);
+fullDrill("talosctl upgrades a worker", (fixture) => upgradeByHand(fixture, "1.13.10"), ONE_STEP);
 
 fullDrill("talosctl downgrades a worker", (fixture) => upgradeByHand(fixture, "1.12.11"), ONE_STEP);
 
@@ -120,7 +120,7 @@ Deno.test("a power supply restarts a worker every four minutes", async () => {
   match(await fixture.ctl("explain one"), /^No pending/);
 });
 
-Deno.test("requested reboots are no fault", async () => {
+fullTest("requested reboots are no fault", async () => {
   await using fixture = await startFixture(ONE_STEP);
   fixture.losses.acceptsOutage = true;
   for (let round = 0; round < 3; round++) await fixture.ctl("machine reboot worker-2 --force");

@@ -139,7 +139,7 @@ fullTest("etcd raises the alarm CORRUPT", async () => {
   match(await fixture.ctl("explain one"), /Remedy 1: +If .* no longer lists .* alarm disarm/);
 });
 
-Deno.test("the only control plane is dead, and its cluster has a backup", async () => {
+fullTest("the only control plane is dead, and its cluster has a backup", async () => {
   await using fixture = await startFixture({ controlPlanes: 1, workers: 1, spares: 0 });
   await fixture.ctl("backup create one");
   fixture.powerOff("worker-1");

@@ -4,7 +4,7 @@
 import { doesNotMatch, match } from "node:assert/strict";
 import { drill, fullDrill } from "./drill.ts";
 
-drill("a worker is off", (fixture) => fixture.powerOff("worker-2"));
+fullDrill("a worker is off", (fixture) => fixture.powerOff("worker-2"));
 
 drill("a worker is dead", (fixture) => fixture.kill("worker-2"), {
   inManual: "Replace worker-2",

@@ -73,7 +73,7 @@ fullDrill("a health check fails before an upgrade", async (fixture) => {
   await upgradeTalos(fixture);
 }, { controlPlanes: 1 });
 
-drill("a hook fails before a reboot", async (fixture) => {
+fullDrill("a hook fails before a reboot", async (fixture) => {
   await fixture.addFailingHook("before");
   await fixture.ctl("machine reboot worker-1 --no-wait");
 });

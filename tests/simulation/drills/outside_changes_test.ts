@@ -18,7 +18,7 @@ fullDrill("a control plane was reset with talosctl", (fixture) => {
   fixture.repairs.set("bootFromDisk", () => true);
 }, { maxSteps: 1 });
 
-drill("the Node of a worker was deleted with kubectl", (fixture) => {
+fullDrill("the Node of a worker was deleted with kubectl", (fixture) => {
   const { id, components } = fixture.machine("worker-2");
   assert(components);
   fixture.world.fault("deleted Node", id);

@@ -52,7 +52,7 @@ fullTest("a patch that breaks a new control plane before any canary can be undon
   await follow(fixture, undo);
 });
 
-Deno.test("a bad patch that reaches a broken machine can be undone after the deadline", async () => {
+fullTest("a bad patch that reaches a broken machine can be undone after the deadline", async () => {
   await using fixture = await startFixture({ controlPlanes: 1, workers: 2, spares: 0 });
   await fixture.ctl("cluster set one --progress-deadline 5m");
   fixture.blockDrain("worker-1", "worker-2");

@@ -33,19 +33,22 @@ Deno.test("a requested defragmentation outlasts a crash of the server", async ()
   deepStrictEqual(listSizesInMib(fixture), [50, 50, 50]);
 });
 
-Deno.test("an etcd that old revisions fill is a problem everywhere, until it is compacted", async () => {
-  await using fixture = await startFixture(MANUAL);
-  const { site, world } = fixture;
-  fixture.fillEtcd();
-  await site.until("the cluster is not ready", () => !world.get(ClusterStatus).spec.ready);
-  await fixture.wait(0.5);
-  match(await fixture.ctl("explain"), /alarm\s+NOSPACE/);
-  match(await fixture.refused("cluster status one --timeout=0"), /not ready[^]* alarm NOSPACE/);
-  match(await fixture.refused("doctor"), /SERIOUS\s+cluster one: etcd refuses all writes/);
-  match(await fixture.ctl("cluster defragment one"), /the alarm NOSPACE is disarmed/);
-  strictEqual(world.databases.alarms.size, 0);
-  deepStrictEqual(listSizesInMib(fixture), [50, 50, 50]);
-});
+fullTest(
+  "an etcd that old revisions fill is a problem everywhere, until it is compacted",
+  async () => {
+    await using fixture = await startFixture(MANUAL);
+    const { site, world } = fixture;
+    fixture.fillEtcd();
+    await site.until("the cluster is not ready", () => !world.get(ClusterStatus).spec.ready);
+    await fixture.wait(0.5);
+    match(await fixture.ctl("explain"), /alarm\s+NOSPACE/);
+    match(await fixture.refused("cluster status one --timeout=0"), /not ready[^]* alarm NOSPACE/);
+    match(await fixture.refused("doctor"), /SERIOUS\s+cluster one: etcd refuses all writes/);
+    match(await fixture.ctl("cluster defragment one"), /the alarm NOSPACE is disarmed/);
+    strictEqual(world.databases.alarms.size, 0);
+    deepStrictEqual(listSizesInMib(fixture), [50, 50, 50]);
+  },
+);
 
 Deno.test("a corrupt member stays alarmed, and can be removed", async () => {
   await using fixture = await startFixture(MANUAL);

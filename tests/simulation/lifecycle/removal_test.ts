@@ -115,7 +115,7 @@ Deno.test("a failed reset backs off while inputs change, and advises a release o
   await untilGone(fixture, worker);
 });
 
-Deno.test("a machine leaves though it ignores a reset and keeps its key", async () => {
+fullTest("a machine leaves though it ignores a reset and keeps its key", async () => {
   await using fixture = await startFixture(SMALL);
   const { site, world } = fixture;
   const worker = fixture.machine("worker-1");

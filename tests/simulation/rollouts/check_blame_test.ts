@@ -143,7 +143,7 @@ Deno.test("the rollback for a health check's Job waits for its drain", async () 
   await fixture.site.until("the machine loses the patch", () => !hasPatch(canary), 5 * MINUTE_MS);
 });
 
-Deno.test("a health check that fails only with the patch undoes it", async () => {
+fullTest("a health check that fails only with the patch undoes it", async () => {
   await using fixture = await startFixture(SMALL);
   await addShopCheck(fixture, () => fixture.site.workers.some(hasPatch));
   await patchCanary(fixture, SYSCTL);

@@ -96,7 +96,7 @@ Deno.test("a time server that fails for all machines undoes no patch", async () 
   await expectFinished(fixture);
 });
 
-Deno.test("a time server that fails only with the patch undoes it", async () => {
+fullTest("a time server that fails only with the patch undoes it", async () => {
   await using fixture = await startFixture(SMALL);
   await answerTimeProbes(fixture, (machine) => hasPatch(machine) ? "i/o timeout" : "");
   await patchCanary(fixture, TIME_SERVER);

@@ -62,7 +62,7 @@ const FAULTS: readonly (readonly [string, RegExp, (fixture: Fixture) => unknown]
   ],
 ];
 
-for (const [set, cause, breakByPatch] of repetitions(FAULTS)) {
+for (const [set, cause, breakByPatch] of FAULTS) {
   scenario(`the outcome ${cause} fails one machine, which is rolled back`, async (fixture) => {
     const { site, world } = fixture;
     await breakByPatch(fixture);

@@ -50,8 +50,9 @@ const ROWS = Object.keys(OPERATIONS) as OperationName[];
 
 for (const [row, operation] of ROWS.entries()) {
   for (const [column, [event, expectation]] of Object.entries(EVENTS).entries()) {
-    // The required run has the row that takes every step of a rollout, and a cell of each other.
-    const isRequired = operation === "patch that reboots" || column === row;
+    // The required run has a diagonal, and all but the failures in the row that takes every step.
+    const isRequired = column === row ||
+      operation === "patch that reboots" && !event.startsWith("a machine ");
     const test = isRequired ? Deno.test : fullTest;
     test(`${operation}: ${event}`, async () => {
       const isOneEnough = CONTROL_PLANES_FIRST.includes(operation) &&
