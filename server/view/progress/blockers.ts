@@ -7,11 +7,18 @@ import { create } from "@bufbuild/protobuf";
 import { redactParameters } from "../../../lib/base/redact.ts";
 import { digestOfGroup } from "../../../controllers/shared/group_digest.ts";
 import { failureOfGroup } from "../../../controllers/kubernetes/manifests/group_progress.ts";
+import { WATCH_MS } from "../../../controllers/rollout/observer/observation_plan.ts";
 import { awaitingGate } from "../../../controllers/safety/guards/awaiting_gate.ts";
 import { machineLockOf } from "../../../controllers/safety/guards/slot_state.ts";
 import type { Runtime } from "../../../lib/cosi/engine/runtime.ts";
 import type { ItemWait } from "../../../lib/cosi/engine/waits.ts";
-import type { LiveView, Metadata, Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import {
+  instantMs,
+  type LiveView,
+  type Metadata,
+  type Resource,
+  type ResourceType,
+} from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import {
   type RolloutBlocker,
@@ -67,6 +74,8 @@ import {
   DeferredChangeSet,
   MachineReservation,
 } from "../../../resources/cluster/deferred_changes.ts";
+import { MachineObservationSpec_Phase as ObservedPhase } from "../../../proto/gen/batuta/observation_pb.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import { progressOf } from "./upgrades.ts";
 import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
 import { isPlannedAbsence, staysInCluster } from "../../../resources/cluster/member_state.ts";
@@ -123,6 +132,7 @@ export function listBlockers(
     ofUpgrades,
     ofGates,
     ofCordons,
+    ofHealthChecks,
     ofManifests,
     ofRotation,
     ofReadiness,
@@ -226,6 +236,28 @@ function ofCordons(facts: Facts): RolloutBlocker[] {
       cause ? `: ${redactParameters(cause)}` : ""
     }`;
     return { ...blocker(Kind.HEALTH_GATE, id, message), outlastsOperation: true };
+  });
+}
+
+/**
+ * A machine leaves the gate despite a failing health check if another one needs the slot for its fix.
+ * Its change is not complete then. A check that begins to fail after the rollout is only reported.
+ */
+function ofHealthChecks({ view }: Facts): RolloutBlocker[] {
+  return [...view(MachineObservation)].flatMap(([id, { spec }]) => {
+    const { phase, failedChecks, failingSince, until } = spec;
+    const failed = failedChecks.find((each) =>
+      each.check === "health-checks" && !each.isInconclusive
+    );
+    const isDegraded = phase === ObservedPhase.DEGRADED;
+    if (failed === undefined || !isDegraded && phase !== ObservedPhase.PASSED) return [];
+    // The next change may be the undo.
+    if (!view(ClusterMachineStatus).get(id)?.spec.configUpToDate) return [];
+    if (until !== undefined && instantMs(failingSince) > instantMs(until) - WATCH_MS) return [];
+    if (machineLockOf(view(MachineSetNode).get(id)?.metadata) !== undefined) return [];
+    const message = `${id}: after its change, ${redactParameters(failed.message)}`;
+    const isFailure = isDegraded && until !== undefined;
+    return { ...blocker(Kind.HEALTH_GATE, id, message, isFailure), outlastsOperation: true };
   });
 }
 

@@ -2,6 +2,7 @@
 
 /** A failed health check rolls a patch back if nothing else has changed, and makes it a suspect otherwise. @module */
 
+import { match } from "node:assert/strict";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { fullTest } from "../../support/full_tier.ts";
@@ -195,3 +196,21 @@ fullTest(
     await expectNoRollback(fixture, 1);
   },
 );
+
+Deno.test("the wait fails if an uncertain failure outlasts the fix of another machine", async () => {
+  await using fixture = await startFixture(SMALL);
+  const { site } = fixture;
+  const [patched, broken] = [fixture.machine("worker-1"), fixture.machine("worker-2")];
+  const isFixed = (): boolean => broken.config?.text.includes("mended") === true;
+  await addShopCheck(fixture, () => hasPatch(patched));
+  site.isUnhealthy = (machine) => machine === broken && hasPatch(patched) && !isFixed();
+  await fixture.patch("tuning", SYSCTL, "--machine worker-1");
+  await site.until("the first worker gets the patch", () => hasPatch(patched));
+  await fixture.wait(0.1);
+  await fixture.patch("fix", "machine: {nodeLabels: {state: mended}}", "--machine worker-2");
+  fixture.commandTimeoutMinutes = 10;
+  match(await fixture.refused("rollout status one"), /needs a person: .*check "shop" fails/);
+  site.expect("the other worker has got its fix", isFixed());
+  await expectSuspected(fixture);
+  await fixture.ctl("patch delete tuning --wait");
+});
