@@ -17,6 +17,7 @@ import type { Ref, ResourceType } from "../../lib/cosi/resource.ts";
 import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
 import { EtcdBackupS3Config } from "../backup/backup_store.ts";
 import { Cluster } from "../cluster/cluster.ts";
+import { DeferredChangeSet } from "../cluster/deferred_changes.ts";
 import { ClusterTemplateRecord } from "../cluster/handover.ts";
 import { MachineSet, MachineSetNode, NodeForceDestroyRequest } from "../cluster/machine_set.ts";
 import { isMove } from "../cluster/node_move_rules.ts";
@@ -173,6 +174,8 @@ const ROWS: readonly Row[] = [
   [MachineLabel, "machine selection", "machine selection"],
   [MachineSet, stageOfSet, "membership"],
   [MachineSetNode, stageOfNode, "membership"],
+  // In a later commit than its removals, an interruption could leave machines wiped and not added.
+  [DeferredChangeSet, "membership", "other"],
 ];
 
 const ROW_OF_TYPE = new Map(ROWS.map((row) => [row[0].type, row]));

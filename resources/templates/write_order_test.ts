@@ -4,6 +4,7 @@ import { strictEqual } from "node:assert/strict";
 import { refOf, type ResourceType } from "../../lib/cosi/resource.ts";
 import { type Content, draftOf, newMetadata } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../cluster/cluster.ts";
+import { DeferredChangeSet } from "../cluster/deferred_changes.ts";
 import { ClusterTemplateRecord } from "../cluster/handover.ts";
 import { MachineSet, MachineSetNode, NodeForceDestroyRequest } from "../cluster/machine_set.ts";
 import { ConfigPatch } from "../config/config_patch.ts";
@@ -133,4 +134,12 @@ Deno.test("a cluster's lock stays behind an earlier change that it would refuse"
     "cluster cluster",
   );
   strictEqual(orderOf(stored, [lock, member("b")]), "cluster, node");
+});
+
+Deno.test("the deferred changes of a role swap share the commit of its removal", () => {
+  const rest = put(DeferredChangeSet, "rest", { spec: {} });
+  strictEqual(
+    orderOf([node()], [PATCH, remove(MachineSetNode, "node"), rest]),
+    "patch, -node rest",
+  );
 });
