@@ -55,6 +55,21 @@ export function withoutJumpMs(nowMs: number, jumpMs = 0): number {
   return nowMs - Math.max(jumpMs, 0);
 }
 
+/** A clock for timers: where the time of `clock` is set back, this one goes on from its last reading. */
+export function forwardOnly(clock: Clock): Clock {
+  let lastMs = -Infinity;
+  let offsetMs = 0;
+  return {
+    nowMs(): number {
+      const systemMs = clock.nowMs();
+      offsetMs = Math.max(offsetMs, lastMs - systemMs);
+      return lastMs = systemMs + offsetMs;
+    },
+    sleep: (ms, signal) => clock.sleep(ms, signal),
+    ...clock.alarm && { alarm: clock.alarm.bind(clock) },
+  };
+}
+
 /** The start and length of a certificate that is valid whether or not the clock is right. */
 export function validityOf(
   clock: TimeSource,

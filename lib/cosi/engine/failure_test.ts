@@ -3,6 +3,7 @@
 /** Tests how the engine retries, stops and counts failed reconciles. @module */
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { virtualClock } from "../../base/testing_clock.ts";
 import { CodedError } from "../../base/errors.ts";
 import { type Controller, defineController } from "../controller.ts";
 import { one } from "../inputs.ts";
@@ -207,6 +208,25 @@ Deno.test("wait() requeues the item after retryAfterMs without any change", asyn
   await harness.create(Source, "a", {});
   await harness.eventually(Target, "a");
   strictEqual(looks, 3);
+});
+
+Deno.test("a retry is not delayed when the system time is set back", async () => {
+  const real = virtualClock();
+  let errorMs = 3_600_000;
+  let looks = 0;
+  const controller = defineController({
+    name: NAME,
+    primary: Source,
+    output: Target,
+    plan: (): Plan<typeof Target> => wait(testReason(`look ${++looks}`), { retryAfterMs: 60_000 }),
+  });
+  const clock = { nowMs: (): number => real.nowMs() + errorMs, sleep: real.sleep };
+  await using harness = startHarness(controller, { clock });
+  await harness.create(Source, "a", {});
+  await harness.eventuallyWaits(NAME, "a");
+  errorMs = 0;
+  await real.pass(300_000);
+  ok(looks > 1);
 });
 
 Deno.test("a write plan can report a wait and requeue the item after retryAfterMs", async () => {

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { type Clock, systemClock } from "../../base/clock.ts";
+import { type Clock, forwardOnly, systemClock } from "../../base/clock.ts";
 import { type Logger, silentLogger } from "../../base/log.ts";
 import type { Controller } from "../controller.ts";
 import type { Kind, ResourceType } from "../resource.ts";
@@ -182,7 +182,7 @@ function createShared(
     logger: options.logger ?? silentLogger,
     metrics: options.metrics ?? noMetrics,
     tracer: options.tracer ?? noTracer,
-    timers: new TimerQueue(clock),
+    timers: new TimerQueue(forwardOnly(clock)),
     slicer: new Slicer({ sliceMs: options.sliceMs ?? SLICE_MS, between: nextTimerTick }),
     waits: new WaitRegistry(onWaitChanged),
     backoff: options.backoff ?? BACKOFF,
