@@ -320,7 +320,8 @@ function memberCondition(
   );
   const needsYou = { state: MachineState.NEEDS_YOU, sinceMs, isDiagnosed, isDown: hasRun };
   if (isDiagnosed && cause.severity === "actionRequired") return { ...needsYou, cause };
-  if (nowMs >= untilMs) {
+  const isClockSetBack = sinceMs > nowMs + graceMs;
+  if (nowMs >= untilMs || isClockSetBack) {
     return { ...needsYou, cause: MachineReason.MachineUnhealthy(cause.message) };
   }
   // The tunnel of a machine that has shut down counts as connected for a while.

@@ -150,7 +150,10 @@ function entryOf(
     findQuorumRisk(survey, { removes: member })?.message ??
     lock;
   if (blocker !== undefined) return { ...entry, reason: `it is not removed, because ${blocker}` };
-  const straySince = before?.straySince ?? timestampFromMs(nowMs);
+  // A later time was stored before the clock was set back.
+  const straySince = before?.straySince !== undefined && instantMs(before.straySince) <= nowMs
+    ? before.straySince
+    : timestampFromMs(nowMs);
   const isJoining = isLearner && nowMs - instantMs(straySince) < JOINING_MS &&
     machines.some(({ isConnected, memberId }) => isConnected && memberId === 0n);
   if (isJoining) return { ...entry, straySince };

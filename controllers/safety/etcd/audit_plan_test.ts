@@ -84,6 +84,11 @@ Deno.test("an unreachable etcd starts the proof again", async () => {
   ok(spec.members?.every(({ straySince }) => straySince === undefined));
 });
 
+Deno.test("a clock that is set back starts the proof again, and does not wait for its old time", async () => {
+  const { action, spec } = await audit("c", {}, { nowMs: -60_000 });
+  deepStrictEqual([action, spec.members?.at(-1)?.straySince?.seconds], [undefined, -60n]);
+});
+
 Deno.test("a restored server removes only a member that it knows", async () => {
   for (const [known, expected] of [[1n, undefined], [3n, 3n]] as const) {
     const restored =

@@ -81,6 +81,11 @@ Deno.test("a wrong clock explains a CA rotation whose certificates a machine rej
   deepStrictEqual(await causesOf(cluster), ["ServerClockSkew"]);
 });
 
+Deno.test("a machine that failed while the clock was ahead is still reported after its correction", async () => {
+  const problems = await new StagedCluster({ "worker-1": "withoutKubelet" }).explain(86_400_000);
+  deepStrictEqual(problems.map(({ code }) => code), ["MachineUnhealthy"]);
+});
+
 Deno.test("a Talos API that is silent is checked before any reboot, also without a quorum", async () => {
   const noQuorum = { "cp-1": "unhealthy", "cp-2": "disconnected" } as const;
   for (const [others, code] of [[{}, "MachineUnhealthy"], [noQuorum, "EtcdQuorumLost"]] as const) {

@@ -122,7 +122,7 @@ export class StagedCluster {
     });
   }
 
-  explain(): Promise<Obstacle[]> {
-    return explainCluster(viewOf([...this.#resources.values()]), "prod", NOW_MS);
+  explain(setBackMs = 0): Promise<Obstacle[]> {
+    return explainCluster(viewOf([...this.#resources.values()]), "prod", NOW_MS - setBackMs);
   }
 }
