@@ -120,7 +120,7 @@ export async function withHealthChecks<T extends Observed>(
   const all = await ask(judged, changeMsOf(after));
   // A machine may have gone down while the checks ran.
   const later = (await reader.find(ClusterDisruptions, cluster))?.spec;
-  const { findings, ...rest } = judgeChecks(all, {
+  const { findings, awaited } = judgeChecks(all, {
     ...after,
     ...later?.grants.length ? { disruptions: later } : {},
   });
@@ -128,8 +128,13 @@ export async function withHealthChecks<T extends Observed>(
     await hasOtherChange(after, before, reader);
   // The cause may be a machine that needs this slot for its fix. The failure then counts after the
   // gate, where it stops the rollout too.
-  const isDeferred = isUncertain && await isSlotAwaited(after, labels, reader);
+  const isDeferred = isUncertain && await isSlotAwaited(after, labels, reader, "any");
   const counted = isDeferred ? [] : findings.map((each) => ({ ...each, isUncertain }));
+  // A broken machine that an operation has taken down may not come back without that fix either.
+  const isOtherDown = later?.grants.some((grant) => grant.machine !== id) === true;
+  const holdsUpFix = holdsSlot && awaited !== undefined && isOtherDown &&
+    await isSlotAwaited(after, labels, reader, "failing");
+  const rest = awaited === undefined || holdsUpFix ? {} : { awaited };
   return {
     ...observed,
     observation: { ...observation, ...rest, findings: [...observation.findings, ...counted] },

@@ -96,17 +96,18 @@ export async function hasOtherChange(
   return !others.isSubsetOf(own);
 }
 
-/** Whether another machine of the set waits for the same change, or fails and waits for any. */
+/** Whether another machine of the set fails and waits for any change, or waits for the same one. */
 export async function isSlotAwaited(
   changed: ChangedMachine,
   labels: Metadata["labels"],
   reader: Reader,
+  by: "failing" | "any",
 ): Promise<boolean> {
   const recordsOf = async (id: string): Promise<MachineRollout[]> =>
     ((await reader.find(MachineRolloutStatus, id))?.spec.rollouts ?? [])
       .filter(({ isSuperseded, isSkipped, isHeld }) => !isSuperseded && !isSkipped && !isHeld);
   const open = (await recordsOf(changed.machine)).filter(({ phase }) => phase !== Phase.PASSED);
-  const own = new Set(open.map(({ change }) => keyOfChange(change)));
+  const own = new Set(by === "any" ? open.map(({ change }) => keyOfChange(change)) : []);
   for (const member of await listOthers(changed, reader)) {
     if (member.metadata.labels[LABEL_MACHINE_SET] !== labels[LABEL_MACHINE_SET]) continue;
     const queued = (await recordsOf(member.metadata.id))

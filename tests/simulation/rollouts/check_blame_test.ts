@@ -214,3 +214,18 @@ Deno.test("the wait fails if an uncertain failure outlasts the fix of another ma
   await expectSuspected(fixture);
   await fixture.ctl("patch delete tuning --wait");
 });
+
+Deno.test("the stalled reboot of a broken machine does not keep the rollback from it", async () => {
+  await using fixture = await startFixture(SMALL);
+  const { site } = fixture;
+  let isBroken = false;
+  const isHalfUndone = () => site.workers.some(hasPatch) && !site.workers.every(hasPatch);
+  await addShopCheck(fixture, () => isBroken && isHalfUndone());
+  await patchCanary(fixture, SYSCTL);
+  await expectFinished(fixture);
+  isBroken = true;
+  site.isUnhealthy = hasPatch;
+  await site.until("one worker is rolled back", isHalfUndone);
+  await fixture.ctl(`machine reboot ${site.workers.find(hasPatch)?.id} --no-wait`);
+  await site.until("the other loses it too", () => !site.workers.some(hasPatch), 25 * MINUTE_MS);
+});
