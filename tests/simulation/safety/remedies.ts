@@ -54,7 +54,12 @@ const FAILED_CHANGES = [
 ];
 
 /** The user approves only what no guard could decide. */
-const APPROVED = ["ChangeUntested", "ConfigDrift", "StagedUpgradeNeedsApproval"];
+const APPROVED = [
+  "ChangeUntested",
+  "ConfigDrift",
+  "DeletionProtected",
+  "StagedUpgradeNeedsApproval",
+];
 
 const decline: Step = () => {};
 
