@@ -146,10 +146,13 @@ function ofUpgrade({ upgrade }: OperationFacts): PendingOperation[] {
 /** Whether a request is from the machine's present membership in a cluster, and is not deleted. */
 export function isRequestFor(
   machine: Member,
-  { metadata }: Resource<typeof DisruptionRequest>,
+  { metadata, spec: { memberSince } }: Resource<typeof DisruptionRequest>,
 ): boolean {
-  return metadata.phase === "running" &&
-    instantMs(metadata.created) >= instantMs(machine.metadata.created);
+  const joinedMs = instantMs(machine.metadata.created);
+  const isOfMember = memberSince === undefined
+    ? instantMs(metadata.created) >= joinedMs
+    : instantMs(memberSince) === joinedMs;
+  return metadata.phase === "running" && isOfMember;
 }
 
 /** Whether a user has asked for the cordon, with a drain or by taking the machine out of service. */

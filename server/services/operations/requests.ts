@@ -102,7 +102,17 @@ export async function putRequest(
   const respectedPauses = fields.now
     ? listInactivePauses(holdsOf(operation), operation.clock.nowMs(), id)
     : [];
-  const spec = { overridesLock, respectedPauses, dataDisks, ...fields, purpose, ticket, boot };
+  const memberSince = peekResource(state, ClusterMachine, id)?.metadata.created;
+  const spec = {
+    overridesLock,
+    respectedPauses,
+    dataDisks,
+    ...fields,
+    purpose,
+    ticket,
+    boot,
+    memberSince,
+  };
   const metadata = stored?.metadata ?? newMetadata(DisruptionRequest, id);
   const draft = draftOf(DisruptionRequest, metadata, { spec });
   const completed = operation.policy.complete?.(draft, operation.call) ?? draft;
