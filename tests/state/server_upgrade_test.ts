@@ -140,10 +140,15 @@ for (
     LATEST_RELEASE,
   ]
 ) {
-  await releaseTest(commit, checkBlockedDrains);
+  const setBudget = commit === LATEST_RELEASE ? "cluster set" : "cluster disruptions";
+  await releaseTest(commit, (source, t) => checkBlockedDrains(source, t, setBudget));
 }
 
-async function checkBlockedDrains(source: string, t: Deno.TestContext): Promise<void> {
+async function checkBlockedDrains(
+  source: string,
+  t: Deno.TestContext,
+  setBudget: string,
+): Promise<void> {
   await using cleanup = new AsyncDisposableStack();
   const { site, ctl, install } = await startRelease(cleanup, source);
   const { server, state, machines, world } = site;
@@ -163,7 +168,7 @@ async function checkBlockedDrains(source: string, t: Deno.TestContext): Promise<
   await ctl(`cluster upgrade upgrading --talos ${NEXT} --no-wait`);
   // Otherwise a reboot is not queued, and a removal gives up its drain after five minutes.
   for (const name of ["rebooting", "shrinking"]) {
-    await ctl(`cluster disruptions ${name} --max-unavailable 1 --drain strict`);
+    await ctl(`${setBudget} ${name} --max-unavailable 1 --drain strict`);
   }
   await ctl(`machine reboot ${rebooted?.uuid} --no-wait`);
   await ctl(`machine drain ${drained?.uuid} --no-wait`);
