@@ -93,7 +93,9 @@ function extendSeries(
   const stabilizationMs = periodMsOf(maintenance, evidence.isControlPlane, impact);
   const criteria = { tolerated, stabilizationMs, impact };
   const { progress, verdict } = advance(before, observation, criteria, nowMs);
-  const isOverdue = !verdict.isPassed && nowMs - firstObservedMs >= OVERDUE_MS;
+  // A healthy machine is not late merely because the user has set a long period.
+  const usualMs = Math.max(OVERDUE_MS, progress.healthy === undefined ? 0 : 2 * stabilizationMs);
+  const isOverdue = !verdict.isPassed && nowMs - firstObservedMs >= usualMs;
   const restMs = remainingMs(progress, stabilizationMs, nowMs);
   const overlapMs = overlapsProbes ? probeOverlapMsOf(stabilizationMs, impact) : 0;
   const mayProbe = verdict.isPassed ? overlapMs > 0 : restMs > 0 && restMs <= overlapMs;

@@ -3,6 +3,7 @@
 
 /** The maintenance window closes while a machine is in the health gate of a patch. @module */
 
+import { startFixture } from "../world/fixture.ts";
 import { CLUSTER } from "../world/world.ts";
 import { type Cell, GATE_MS, NEXT_MS, startCell } from "./cell.ts";
 import { hasOtherPatch, OTHER_PATCH } from "./interruptions.ts";
@@ -39,6 +40,24 @@ Deno.test("an urgent patch passes a waiting one that reboots", async () => {
   await user.rollout({ verb: "resume", target: `${CLUSTER}/other`, now: true });
   await site.until("the urgent patch arrives", () => hasOtherPatch(site, canary), NEXT_MS);
   site.expect("no machine reboots", site.calls.to(canary, "reboot").length === 0);
+});
+
+Deno.test("a long stabilization period admits only an urgent patch outside the window", async () => {
+  await using fixture = await startFixture({ controlPlanes: 1, workers: 0, spares: 0 });
+  const { site } = fixture;
+  const has = (text: string): boolean =>
+    site.controlPlanes[0]?.config?.text.includes(text) === true;
+  const create = (words: string, patch: string): Promise<string> =>
+    fixture.ctl(`patch create ${words} --cluster one --file FILE --no-wait`, patch);
+  await fixture.ctl("cluster set one --control-plane-watch 120s");
+  await create("first", "machine: {sysctls: {vm.dirty_ratio: '11'}}");
+  await site.until("the first patch arrives", () => has("dirty_ratio"));
+  await fixture.ctl("cluster window create one --cron '0 2 1 7 *' --for 4h");
+  await create("later", "machine: {udev: {rules: ['# later']}}");
+  await fixture.wait(1.5);
+  await create("urgent --now", "machine: {sysctls: {vm.swappiness: '11'}}");
+  await site.until("the urgent patch arrives", () => has("swappiness"), NEXT_MS);
+  site.expect("the other patch waits", !has("# later"));
 });
 
 Deno.test("a machine that fails its health gate is rolled back outside the window", async () => {
