@@ -79,6 +79,7 @@ export const DisruptionRequest = defineResource({
       purpose: PROCEDURE,
       ticket: PROCEDURE,
       boot: PROCEDURE,
+      memberSince: PROCEDURE,
       powerCycle: PROCEDURE,
       outOfService: PROCEDURE,
       now: readBy("disruption.ClusterDisruptionsController"),
