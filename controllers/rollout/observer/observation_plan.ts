@@ -29,16 +29,13 @@ import { type Failure, findGateFailure, findLateFailure } from "./failures.ts";
 import type { History } from "./history.ts";
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { isFailedPhase, nextPhase, type PhaseEvent } from "./phases.ts";
+import { isFailedPhase, nextPhase, type PhaseEvent, WATCH_MS } from "./phases.ts";
 import { failedChecksOf, isFailureSettled } from "./verdict.ts";
 import { keyOfFault } from "../../safety/evidence/lasting_faults.ts";
 import { type Probe } from "../../../proto/gen/batuta/verification_pb.ts";
 import { isOwnFault } from "./own_faults.ts";
 
 type Spec = MachineObservationSpec;
-
-/** A changed machine is observed for this long after its rollout. @limit Rollouts */
-export const WATCH_MS = 10 * 60_000;
 
 const KUBELET_CHECKS: readonly Check[] = ["talos-api", "kubelet", "node-lease"];
 

@@ -4,6 +4,9 @@
 
 import { MachineObservationSpec_Phase as Phase } from "../../../proto/gen/batuta/observation_pb.ts";
 
+/** A changed machine is observed for this long after its rollout. @limit Rollouts */
+export const WATCH_MS = 10 * 60_000;
+
 /** What the observer has found. */
 export type PhaseEvent =
   /** An operation has calls left to make, or the machine is rebooting. */

@@ -18,7 +18,7 @@ import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { keyOfChange, lastRollouts } from "../../../resources/rollout/machine_rollouts.ts";
 import { type MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
 import { describeRollout } from "../../shared/recorded_rollouts.ts";
-import { WATCH_MS } from "./observation_plan.ts";
+import { WATCH_MS } from "./phases.ts";
 import { isOwnFault } from "./own_faults.ts";
 
 /** The wait that names the upgrade. */

@@ -20,7 +20,7 @@ import {
 } from "../../../proto/gen/batuta/incident_pb.ts";
 import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { patchOfVersion, sharesVersion } from "../../../resources/config/patch_versions.ts";
-import { WATCH_MS } from "./observation_plan.ts";
+import { WATCH_MS } from "./phases.ts";
 import { type MachineObservationSpec } from "../../../proto/gen/batuta/observation_pb.ts";
 
 /** Of the machines of one set with one change, the first and the latest are watched. */

@@ -7,7 +7,7 @@ import { create } from "@bufbuild/protobuf";
 import { redactParameters } from "../../../lib/base/redact.ts";
 import { digestOfGroup } from "../../../controllers/shared/group_digest.ts";
 import { failureOfGroup } from "../../../controllers/kubernetes/manifests/group_progress.ts";
-import { WATCH_MS } from "../../../controllers/rollout/observer/observation_plan.ts";
+import { WATCH_MS } from "../../../controllers/rollout/observer/phases.ts";
 import { awaitingGate } from "../../../controllers/safety/guards/awaiting_gate.ts";
 import { machineLockOf } from "../../../controllers/safety/guards/slot_state.ts";
 import type { Runtime } from "../../../lib/cosi/engine/runtime.ts";

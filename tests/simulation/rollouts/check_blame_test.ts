@@ -201,13 +201,13 @@ Deno.test("the wait fails if an uncertain failure outlasts the fix of another ma
   await using fixture = await startFixture(SMALL);
   const { site } = fixture;
   const [patched, broken] = [fixture.machine("worker-1"), fixture.machine("worker-2")];
-  const isFixed = (): boolean => broken.config?.text.includes("mended") === true;
+  const isFixed = (): boolean => broken.config?.text.includes("repaired") === true;
   await addShopCheck(fixture, () => hasPatch(patched));
   site.isUnhealthy = (machine) => machine === broken && hasPatch(patched) && !isFixed();
   await fixture.patch("tuning", SYSCTL, "--machine worker-1");
   await site.until("the first worker gets the patch", () => hasPatch(patched));
   await fixture.wait(0.1);
-  await fixture.patch("fix", "machine: {nodeLabels: {state: mended}}", "--machine worker-2");
+  await fixture.patch("fix", "machine: {nodeLabels: {state: repaired}}", "--machine worker-2");
   fixture.commandTimeoutMinutes = 10;
   match(await fixture.refused("rollout status one"), /needs a person: .*check "shop" fails/);
   site.expect("the other worker has got its fix", isFixed());
