@@ -224,9 +224,10 @@ Deno.test("a retry is not delayed when the system time is set back", async () =>
   await using harness = startHarness(controller, { clock });
   await harness.create(Source, "a", {});
   await harness.eventuallyWaits(NAME, "a");
+  await harness.settled();
   errorMs = 0;
   await real.pass(300_000);
-  ok(looks > 1);
+  await harness.eventuallyWaits(NAME, "a", ({ reason }) => ok(reason !== "look 1"));
 });
 
 Deno.test("a write plan can report a wait and requeue the item after retryAfterMs", async () => {
