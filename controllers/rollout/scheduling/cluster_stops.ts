@@ -11,6 +11,7 @@
 
 import {
   MachineObservationSpec_Operation as Operation,
+  MachineObservationSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/observation_pb.ts";
 import { isReverting } from "../../../resources/talos/talos_version.ts";
 import { create } from "@bufbuild/protobuf";
@@ -31,6 +32,7 @@ import {
   type Regression,
   type SlotFacts,
   type SlotMember,
+  trimBaselines,
 } from "./slot_queue.ts";
 import { listAccountable, regressionOf } from "./stops.ts";
 import { SKIPPED_MS } from "../../safety/timers.ts";
@@ -204,8 +206,8 @@ function runsWithdrawnFault(own: Records, unhealthy: Records): boolean {
 }
 
 /**
- * The machines that a set has changed. Those that reboot, and those that the set has forgotten,
- * count once the observer has stored their failure. One that is switched off stops only its own set.
+ * The machines that a set has changed. Those of a finished set count while they are observed, and
+ * those that reboot once their failure is stored. One that is switched off stops only its own set.
  */
 async function listChanged(
   inputs: SlotInputs,
@@ -217,21 +219,28 @@ async function listChanged(
   const returned = changed.filter(({ machine }) => !holders.has(machine));
   const known = new Set(returned.map(({ machine }) => machine));
   const labels = { [LABEL_MACHINE_SET]: inputs.stored?.metadata.id ?? "" };
-  const failed = (await reader.list(MachineObservation, { labels }))
-    .filter(({ metadata, spec }) => isFailedPhase(spec.phase) && !known.has(metadata.id))
-    .map(({ metadata: { id: machine }, spec: { operation, tolerated, baseline } }) =>
-      create(MachineSlotSchema, {
-        machine,
-        purpose: operation === Operation.UPGRADE ? "upgrade" : CONFIG_PURPOSE,
-        tolerated,
-        baseline,
-        wasWell: tolerated.length === 0,
-      })
-    );
+  const observed = (await reader.list(MachineObservation, { labels }))
+    .filter(({ metadata }) => !known.has(metadata.id));
+  const failed = observed.filter(({ spec }) => isFailedPhase(spec.phase)).map(slotOf);
+  const finished = observed
+    .filter(({ metadata, spec }) => spec.phase === Phase.PASSED && !holders.has(metadata.id))
+    .sort((a, b) => Number(a.spec.slotNumber - b.spec.slotNumber))
+    .map(slotOf);
   const summaries = byId(inputs.summaries);
-  return listAccountable([...failed, ...returned], inputs).filter(({ machine }) => {
+  const all = [...failed, ...trimBaselines(finished), ...returned];
+  return listAccountable(all, inputs).filter(({ machine }) => {
     const silentSince = summaries.get(machine)?.spec.silentSince;
     return silentSince === undefined || nowMs - instantMs(silentSince) < SKIPPED_MS;
+  });
+}
+
+function slotOf({ metadata, spec }: Resource<typeof MachineObservation>): MachineSlot {
+  return create(MachineSlotSchema, {
+    machine: metadata.id,
+    purpose: spec.operation === Operation.UPGRADE ? "upgrade" : CONFIG_PURPOSE,
+    tolerated: spec.tolerated,
+    baseline: spec.baseline,
+    wasWell: spec.tolerated.length === 0,
   });
 }
 

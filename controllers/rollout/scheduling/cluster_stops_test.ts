@@ -122,6 +122,10 @@ const STOPPED: Readonly<Record<string, (world: World) => unknown>> = {
     world.put(MachineSetSlots, "other", { changed: [] });
     world.put(MachineObservation, "x", { phase: Health.DEGRADED });
   },
+  "the patch after its own set has finished, before the failure is stored": (world) => {
+    world.put(MachineSetSlots, "other", { changed: [] });
+    world.put(MachineObservation, "x", { phase: Health.PASSED });
+  },
   "the patch after it has got a further change": (world) => {
     const further = { change: { kind: Kind.REBOOT }, received: timestampFromMs(3) };
     world.put(MachineRolloutStatus, "x", { rollouts: [RECEIVED, further] });
