@@ -78,6 +78,17 @@ Deno.test("a wipe erases only the planned disks of a free machine, whatever thei
   deepStrictEqual(site.wiped, ["B", "A"]);
 });
 
+Deno.test("a wipe of disks is refused unless the machine is free and in maintenance mode", async () => {
+  await using site = await start();
+  const wipe = (number: number) =>
+    site.plan(number, (operation) => wipeDisks(operation, ["sda"], false));
+  await rejects(wipe(1), /only outside of clusters/);
+  const { confirm } = await wipe(4);
+  await putResource(site.state, MachineStatus, { id: uuid(4), spec: { connected: true } });
+  await rejects(confirm(), /not in maintenance/);
+  deepStrictEqual(site.wiped, []);
+});
+
 Deno.test("a removal does not start if the name of its data disk has moved", async () => {
   await using site = await start();
   await putResource(site.state, Machine, { id: uuid(1), spec: { connected: true } });
