@@ -7,7 +7,13 @@
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { ctlCommand } from "../../cli/ctl/command.ts";
 import { listLeaves, printsData } from "../../cli/ctl/testing.ts";
-import { findResource, findResources, putResource, replaceResource } from "../../lib/cosi/typed.ts";
+import {
+  draftOf,
+  findResource,
+  findResources,
+  newMetadata,
+  replaceResource,
+} from "../../lib/cosi/typed.ts";
 import { DisruptionRequest } from "../../resources/maintenance/disruption.ts";
 import { MachineClass } from "../../resources/machine/machine.ts";
 import { CLUSTER, DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";
@@ -187,11 +193,13 @@ Deno.test("ctl works in scripts", async (test) => {
   await test.step("a deletion that takes too long fails, and continues", async () => {
     const ids = Array.from({ length: 10 }, (_, at) => `class-${at}`);
     for (const id of ids) {
-      await putResource(state, MachineClass, { id, spec: { matchLabels: ["a"] } });
+      // Without a finalizer that stays, the server may be faster than the command's first look.
+      const metadata = { ...newMetadata(MachineClass, id), finalizers: ["test"] };
+      await state.create(draftOf(MachineClass, metadata, { spec: { matchLabels: ["a"] } }));
     }
     await rejects(ctl(`delete machineclass ${ids.join(" ")} --timeout 0`), /continues/);
     const left = await findResources(state, MachineClass);
-    deepStrictEqual(left.filter(({ metadata }) => metadata.phase === "running"), []);
+    deepStrictEqual(left.map(({ metadata }) => metadata.phase), ids.map(() => "tearingDown"));
   });
 
   await test.step("machine cordon and uncordon change the node", async () => {
