@@ -83,7 +83,7 @@ fullTest("a machine joins, becomes a cluster of one node and is reset", async ()
   deepStrictEqual(called.map((name) => machine.calls.get(name)), [1, 1, 1]);
 });
 
-Deno.test("three control planes and two workers become a cluster and are reset", async () => {
+fullTest("three control planes and two workers become a cluster and are reset", async () => {
   await using server = await startServerProcess();
   const { state } = server;
   const machines = Array.from({ length: 5 }, () => startTestMachine(server, WORLD));

@@ -7,6 +7,7 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { listFiles, ROOT } from "../../scripts/tree.ts";
 
 /** The release whose files are those that the tests were written for. */
 const MODULE = "github.com/siderolabs/talos/pkg/machinery@v1.15.0";
@@ -53,6 +54,14 @@ async function layOut(folder: string, module: string): Promise<void> {
   }
 }
 
+/** Loading the other files would take most of the time. */
+function listGoldenTests(): string[] {
+  return listFiles().filter((file) =>
+    /^talos\/config\/.*_test\.ts$/.test(file) &&
+    Deno.readTextFileSync(join(ROOT, file)).includes("goldenTest")
+  );
+}
+
 const module = await findModule();
 
 Deno.test({
@@ -65,8 +74,8 @@ Deno.test({
     try {
       await layOut(join(folder, "data"), module ?? "");
       const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-        args: ["test", "--allow-all", "--no-check", "--filter=golden", "talos/config"],
-        cwd: new URL("../..", import.meta.url),
+        args: ["test", "--allow-all", "--no-check", "--filter=golden", ...listGoldenTests()],
+        cwd: ROOT,
         env: { BATUTA_RECORDINGS: folder, NO_COLOR: "1" },
       }).output();
       const text = new TextDecoder().decode(stdout);

@@ -116,12 +116,12 @@ Deno.test({
       strictEqual(code, 0, `${text}\n${new TextDecoder().decode(stderr)}`);
       match(text, /^cluster "lab" is running$/m);
       await visitLab([out]);
+      if (!WITH_FULL_TIER) return;
       await t.step({
         name: "the container image (needs root, umoci and helm)",
         ignore: Deno.uid() !== 0 || !["umoci", "helm", "ip"].every(hasProgram),
         fn: () => checkImage(out, `${folder}/image`),
       });
-      if (!WITH_FULL_TIER) return;
       await t.step({
         name: "the RPM package (needs root and rpmbuild)",
         ignore: Deno.uid() !== 0 || !hasProgram("rpmbuild"),

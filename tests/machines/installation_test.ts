@@ -239,7 +239,7 @@ fullTest(
   },
 );
 
-Deno.test("control planes join etcd one at a time", async () => {
+fullTest("control planes join etcd one at a time", async () => {
   await using server = await startServerProcess();
   await using cleanup = new AsyncDisposableStack();
   const { state } = server;

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 import { match, ok } from "node:assert/strict";
 import { writeProgram } from "../../lib/base/write_program.ts";

@@ -8,8 +8,8 @@ import { NEEDS_ANSIBLE } from "./role_site.ts";
 
 const ignore = NEEDS_ANSIBLE.ignore || !existsSync(SSHD);
 
-/** The tier `ci` has one comparison, and the roles that must not run. */
-const REQUIRED = /sees the inventory|is refused|run on no other/;
+/** The tier `ci` has the roles that must not run. */
+const REQUIRED = /is refused|run on no other/;
 
 for (const [name, compare] of Object.entries(COMPARISONS)) {
   if (!WITH_FULL_TIER && !REQUIRED.test(name)) continue;

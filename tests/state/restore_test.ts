@@ -25,7 +25,8 @@ import {
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { CLUSTER, isReady } from "../support/emulated_cluster.ts";
-import { ctl } from "../support/server_process.ts";
+import { WITH_FULL_TIER } from "../support/full_tier.ts";
+import { ctl, TALOS_VERSION } from "../support/server_process.ts";
 import { type BackupSite, startBackupSite } from "../support/backup_site.ts";
 import { MachinePendingUpdate } from "../../resources/config/machine_config.ts";
 import { KubernetesRollout } from "../../resources/kubernetes/upgrade.ts";
@@ -33,8 +34,10 @@ import { TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
 import { batutaCommand } from "../support/program.ts";
 import { unprotect } from "../support/unprotect.ts";
 
-/** The cluster is upgraded to these versions after the backup. */
-const VERSIONS = { talosVersion: "1.13.9", kubernetesVersion: "1.35.0" };
+/** The cluster's last versions. In the tier `full`, it is upgraded to them after the backup. */
+const VERSIONS = WITH_FULL_TIER
+  ? { talosVersion: "1.13.9", kubernetesVersion: "1.35.0" }
+  : { talosVersion: TALOS_VERSION, kubernetesVersion: "1.34.1" };
 
 async function runState({ server }: BackupSite, verb: string, directory: string): Promise<void> {
   const { success, stderr } = await batutaCommand({
@@ -181,10 +184,12 @@ Deno.test("a cluster survives a restore of the state, and its backups survive it
     "drift is shown, and undone after a resume",
     () => showsDrift(site, `${folder}/state`),
   );
-  await t.step(
-    "upgrades after the backup are not undone",
-    () => keepsUpgrades(site, `${folder}/state`),
-  );
+  if (WITH_FULL_TIER) {
+    await t.step(
+      "upgrades after the backup are not undone",
+      () => keepsUpgrades(site, `${folder}/state`),
+    );
+  }
   await t.step("a backup interval without enabled is reported", () => warnsOfSchedule(site));
   await t.step("a deleted cluster is restored under the same name", () => restoresDeleted(site));
 });

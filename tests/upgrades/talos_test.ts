@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Upgrades of Talos by a real server on emulated machines.
 
@@ -31,7 +32,6 @@ import {
   startUpgradeSite,
   untilStatus,
 } from "../support/talos_site.ts";
-import { fullTest, WITH_FULL_TIER } from "../support/full_tier.ts";
 import { unprotect } from "../support/unprotect.ts";
 
 const IN_CLUSTER = { [LABEL_CLUSTER]: CLUSTER };
@@ -42,7 +42,7 @@ function versionsOf({ machines }: Site): string[] {
   return machines.map((machine) => machine.view().version);
 }
 
-fullTest(
+Deno.test(
   "a cluster is upgraded in order, after its health check, across a server kill",
   async () => {
     await using cleanup = new AsyncDisposableStack();
@@ -255,12 +255,10 @@ Deno.test("an upgrade stops at a failure and reports it", async (t) => {
     "a dry run shows the plan, and a refusal its reasons": showsAPlan,
     "an image that cannot be pulled disturbs no machine": stopsAtAPull,
     "a machine that rolled back is marked, and the cluster is reverted": marksARevert,
-    ...WITH_FULL_TIER && {
-      "extensions and kernel arguments are applied by one upgrade": changesAnImage,
-      "a disruption budget blocks the upgrade until the user overrides it": stopsAtABudget,
-      "a rollback to an older etcd downgrades etcd first": rollsBackEtcd,
-      "an installed machine is upgraded before it joins a newer cluster": upgradesInMaintenance,
-    },
+    "extensions and kernel arguments are applied by one upgrade": changesAnImage,
+    "a disruption budget blocks the upgrade until the user overrides it": stopsAtABudget,
+    "a rollback to an older etcd downgrades etcd first": rollsBackEtcd,
+    "an installed machine is upgraded before it joins a newer cluster": upgradesInMaintenance,
   };
   for (const [name, step] of Object.entries(steps)) {
     if (!await t.step(name, () => step(pair))) break;
