@@ -65,7 +65,9 @@ export function listSilentMembers(state: StateView): SilentMember[] {
     if (machine?.spec.connected !== false || isOff) return [];
     if (!["serving", "failed"].includes(memberStateOf(member))) return [];
     const [cluster, sinceMs] = [labels[LABEL_CLUSTER] ?? "", writtenMs(machine.metadata)];
-    return [{ id, cluster, sinceMs, isUnplanned: stage === Stage.RUNNING }];
+    // Events can lag by half a minute, so the last one of a running machine may be from its boot.
+    const isUnplanned = stage === Stage.RUNNING || stage === Stage.BOOTING;
+    return [{ id, cluster, sinceMs, isUnplanned }];
   });
 }
 

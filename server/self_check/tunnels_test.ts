@@ -26,6 +26,12 @@ Deno.test("tunnels that end together are one fault, of the server or of a networ
   match(await siteOf(fleet), /in 2001:db8:0:1::\/64 at once.*\[cde]/);
 });
 
+Deno.test("a machine whose last event is from its boot has announced no reboot", async () => {
+  const fleet = await new Fleet().put("ab");
+  await fleet.put("c", { stage: Stage.BOOTING });
+  match(await siteOf(fleet), /all machines at once.*\[abc]/);
+});
+
 Deno.test("machines that fail by themselves, or go down on purpose, are no lost site", async () => {
   strictEqual(await siteOf(await new Fleet().put("ab")), "passed");
   for (const stage of [Stage.INSTALLING, Stage.REBOOTING, Stage.SHUTTING_DOWN]) {
