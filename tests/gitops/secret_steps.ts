@@ -92,7 +92,7 @@ export async function useSecret(site: Site): Promise<void> {
   await applyChanges(channel, [patch("t"), manifest]);
   await untilDelivered(site, FIRST);
   const plan = await ctl(`secret set ${CLUSTER} token --dry-run`, SECOND);
-  match(plan.out, /^ +\+ +t: a\$\(secret:token@2\)z$[^]*Applies the objects of uses/m);
+  match(plan.out, /Applies the objects of uses[^]*^ +\+ +t: a\$\(secret:token@2\)z$/m);
   doesNotMatch(plan.out + plan.errors, ANY_VALUE);
   deepStrictEqual((await secrets.set({ ...KEY, value: SECOND })).version, 2);
   await untilDelivered(site, SECOND);
