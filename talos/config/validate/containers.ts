@@ -67,7 +67,9 @@ const IMAGE =
 
 function checkImage(checks: Checks, name: string, image: string): void {
   if (image === "") addError(checks, "image is required", "image");
-  else if ((IMAGE.exec(image)?.[1] ?? "").length < (checks.minor >= 15 ? 1 : 2)) {
+  else if (checks.minor >= 15 && /^https?:\/\//.test(image)) {
+    addError(checks, `invalid image reference ${quote(image)}: remove the URL scheme`, "image");
+  } else if ((IMAGE.exec(image)?.[1] ?? "").length < (checks.minor >= 15 ? 1 : 2)) {
     const message = `invalid image reference ${quote(image)}: could not parse reference: ${image}`;
     addError(checks, message, "image");
   } else if (!image.includes("@")) {

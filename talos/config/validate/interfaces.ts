@@ -2,7 +2,7 @@
 
 /** Validates `machine.network.interfaces` in the v1alpha1 document. @module */
 
-import { canonicalAddress, canonicalPrefix } from "../../../lib/lang/ip.ts";
+import { canonicalAddress, canonicalPrefix, isAddress } from "../../../lib/lang/ip.ts";
 import {
   addError,
   addWarning,
@@ -179,6 +179,13 @@ export function wireguardKeyProblem(key: string): string | undefined {
   }
 }
 
+/** Talos accepts any text as the port. */
+function hasPort(endpoint: string): boolean {
+  const found = /^(?:\[([^[\]]*)\]|[^:[\]]*):[^:[\]]*$/.exec(endpoint);
+  const host = found?.[1] ?? "";
+  return found !== null && (!host.includes(":") || isAddress(host.replace(/%.+/, "")));
+}
+
 function checkWireguard(checks: Checks, wireguard: unknown, path: string): void {
   if (wireguard === undefined) return;
   const problem = wireguardKeyProblem(pickText(wireguard, "privateKey"));
@@ -190,7 +197,7 @@ function checkWireguard(checks: Checks, wireguard: unknown, path: string): void 
     const peerProblem = wireguardKeyProblem(pickText(peer, "publicKey"));
     if (peerProblem !== undefined) addError(checks, `public key invalid: ${peerProblem}`, peerPath);
     const endpoint = pickText(peer, "endpoint");
-    if (endpoint !== "" && !/^(?:\[[^\]]+\]|[^:]+):\d+$/.test(endpoint)) {
+    if (endpoint !== "" && !hasPort(endpoint)) {
       addError(checks, `peer endpoint ${quote(endpoint)} is invalid`, `${peerPath}.endpoint`);
     }
     for (const allowed of pickTexts(peer, "allowedIPs")) {
