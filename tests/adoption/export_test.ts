@@ -166,7 +166,8 @@ async function detachInSteps(site: Site): Promise<number> {
       new Proxy(state, {
         get: (target, name) => {
           const method = Reflect.get(target, name);
-          if (!/^(?:update|teardown)/.test(String(name))) return method?.bind(target);
+          if (typeof method !== "function") return method;
+          if (!/^(?:update|teardown)/.test(String(name))) return method.bind(target);
           return async (...args: unknown[]) => {
             await method.apply(target, args);
             throw stop;
